@@ -1,7 +1,5 @@
 # golangci-lint v2. What is off is off for the reason beside it.
 version: "2"
-run:
-  timeout: 30m
 linters:
   default: standard
   disable:

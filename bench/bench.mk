@@ -57,7 +57,7 @@ figures: build bench-deps ## Measure, and write the tables and the chart of READ
 	bin/report --out $(OBS)/figures.html --chart docs/andrew.svg --manual README.md,docs/performance.md \
 		$(OBS)/figures/{andrew,postmark,sequential,least-work,probed,andrew-{network,neighbour,distant},machines,{postmark,sequential}-network,{andrew,sequential}-memory,faults}
 
-# The following two targets keep their programs beside $(BIN).
+# The following targets keep their programs beside $(BIN).
 BINDIR = $(dir $(BIN))
 MEASURE = $(BINDIR)andrew --durability disk --timeout 10m --scratch "$(SCRATCH)"
 
@@ -76,7 +76,7 @@ bench-peers: build bench-deps ## Install Gluster and Ceph, measure beside them, 
 	$(BINDIR)report --out $(OBS)/peers.html --peers $(PEER_PAGES) $(OBS)/peers/{andrew,everyday}
 
 # OLD and NEW are commits or programs. OLD is the last release, and an empty NEW is this tree.
-OLD ?= 8f0212f
+OLD ?= $(shell tail -n 1 internal/test/releases/releases.tsv | cut -f 2)
 NEW ?=
 PAIRS ?= 12
 MAX_LOSS ?= 10
@@ -95,6 +95,14 @@ compare: $(if $(NEW),,build) ## Measure in pairs beside the last release (or OLD
 			--workload "$$workload" $${scale:+--scale "$$scale"} $${phases:+--phases "$$phases"} --out "$(OBS)/compare/$$job" || status=1; \
 	done; \
 	exit $$status
+
+PROFILED = $(MEASURE) --targets bfs@4.2 --bfsd $(BIN) --out "$(OBS)/profile"
+
+.PHONY: profile
+profile: build ## Record cmd/bfsd/default.pgo, which guides the compiler: 2 minutes, as root on an idle machine
+	@.ci/deps
+	go build -o $(BINDIR) ./bench/andrew ./bench/internal/pgo
+	$(BINDIR)pgo cmd/bfsd/default.pgo sh -ec '$(PROFILED) --scale 20 --runs 2; $(PROFILED) --workload everyday --scale 10 --runs 1'
 
 .PHONY: bench-andrew
 bench-andrew: ## The Andrew benchmark through the kernel client: bfs, plain NFS servers in memory

@@ -76,8 +76,8 @@ func (p *patience) until() time.Time {
 
 // answered records that the call has got its result.
 func (p *patience) answered() {
-	if now := time.Now(); now.Sub(p.begun) > lateAfter {
-		p.late.last.Store(now.UnixNano())
+	if time.Since(p.begun) > lateAfter {
+		p.late.last.Store(time.Now().UnixNano())
 	}
 }
 

@@ -145,17 +145,18 @@ func TestWRITE(t *testing.T) {
 		e := startWith(t, fsstate.Config{MaxBytes: 8 << 20})
 		fh := e.file("full", "")
 		block := random(1 << 20)
-		for i := range 16 {
-			if res, err := e.user.Write(e.ctx, fh, uint64(i)<<20, block, nfs3.FileSync); err != nil {
-				want(t, err, nfs3.ErrNoSpc)
-				if i < 7 || i > 8 {
-					t.Errorf("8 MiB were full after %d MiB", i)
-				}
-				if a := e.attr(fh); a.Size != uint64(i)<<20 || res.Wcc.After == nil {
-					t.Errorf("size %d after %d full writes; results %+v", a.Size, i, res.Wcc)
-				}
-				return
+		size := uint64(0)
+		for range 16 {
+			res, err := e.user.Write(e.ctx, fh, size, block, nfs3.FileSync)
+			if err == nil {
+				size += uint64(res.Count)
+				continue
 			}
+			want(t, err, nfs3.ErrNoSpc)
+			if a := e.attr(fh); a.Size != size || size <= 7<<20 || size > 8<<20 || res.Wcc.After == nil {
+				t.Errorf("size %d after counts of %d; results %+v", a.Size, size, res.Wcc)
+			}
+			return
 		}
 		t.Error("16 MiB fit in 8 MiB")
 	})

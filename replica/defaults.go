@@ -22,6 +22,7 @@ type fullService interface {
 	optional.Placer
 	optional.Routiner
 	optional.Watchable
+	optional.Meter
 	offers() offers
 }
 
@@ -60,6 +61,7 @@ type parts struct {
 	optional.Placer
 	optional.Routiner
 	optional.Watchable
+	optional.Meter
 }
 
 func (c *completed) offers() offers { return c.own }
@@ -82,6 +84,7 @@ func withDefaults(s Service) fullService {
 	c.Placer, _ = part[optional.Placer](s, d)
 	c.Routiner, _ = part[optional.Routiner](s, d)
 	c.Watchable, _ = part[optional.Watchable](s, d)
+	c.Meter, _ = part[optional.Meter](s, d)
 	return c
 }
 
@@ -96,6 +99,8 @@ func part[T any](s Service, fallback T) (_ T, own bool) {
 // defaults describe a service with its whole state in memory, the configured clients and keys, and
 // no feature levels.
 type defaults struct{ Service }
+
+func (defaults) Served(wire.ClientID, []byte, []byte) {}
 
 func (d defaults) ExecutePaged(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
 	return d.Execute(c, op, choice)

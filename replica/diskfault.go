@@ -1,27 +1,31 @@
 package replica
 
 import (
+	"math"
 	"sync"
 	"time"
 
 	"bfsd/replica/store"
 )
 
-// watchSync warns about a slow sync while it is still running, because a hanging disk silences the replica. The caller
-// calls ended after the sync.
-func (st *storage) watchSync() (ended func()) {
-	began := time.Now()
-	slow := time.AfterFunc(store.SlowSync, func() {
+// syncWatch warns about a slow sync while it is still running, because a hanging disk silences the replica. The caller
+// calls begin before each sync, and ended after it.
+func (st *storage) syncWatch() (begin func() (ended func(took time.Duration))) {
+	slow := time.AfterFunc(math.MaxInt64, func() {
 		st.observer.StoreFault("slow sync")
-		st.log.Warn("the disk is slow: a sync is taking long, and this replica sends nothing until it ends", "replica", st.self, "so far", time.Since(began))
+		st.log.Warn("the disk is slow: a sync is taking long, and this replica sends nothing until it ends", "replica", st.self, "so far", store.SlowSync)
 	})
-	return func() {
-		took := time.Since(began)
+	slow.Stop()
+	ended := func(took time.Duration) {
 		st.observer.Synced(took)
 		st.syncs.took(took)
 		if !slow.Stop() {
 			st.log.Warn("the slow sync has ended", "replica", st.self, "took", took)
 		}
+	}
+	return func() func(time.Duration) {
+		slow.Reset(store.SlowSync)
+		return ended
 	}
 }
 

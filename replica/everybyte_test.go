@@ -113,12 +113,11 @@ func startDamaged(r *world.Replica, u *user, whole memory) (outcome string, err 
 	return "", fmt.Errorf("in doubt %t, but damage %v", doubt, damage)
 }
 
-// everyByte returns the offsets to change: a sample that includes both ends, and in make test-hours
-// all of a file up to 32 KiB. Of zeros at the end, which a log has for records to come,
-// a few are enough.
+// everyByte returns the offsets to change: a sample that includes both ends. Of zeros at the end,
+// which a log has for records to come, a few are enough.
 func everyByte(content []byte) []int {
 	used := len(bytes.TrimRight(content, "\x00"))
-	stride := tier.Stretch(max(1, used/5), 1+used/(32<<10))
+	stride := max(1, used/tier.Stretch(5, 100))
 	var places []int
 	for at := 0; at < used; at += stride {
 		places = append(places, at)

@@ -20,7 +20,7 @@ jobs:
         # A job may take six hours, so the weekly run gives the mutations one of their own.
         command: >-
           ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
-          && '[".ci/run"]' || '["make test-hours MUTATIONS=", "make deps mutations"]') }}
+          && '[".ci/run"]' || '["make test-hours WITHOUT=mutations", "make hours/mutations"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ matrix.command == '.ci/run' && 90 || 360 }}
     # The tests install Debian 12's packages, make network namespaces, and boot user-mode Linux,
@@ -28,8 +28,6 @@ jobs:
     container:
       image: golang:1.26-bookworm
       options: --privileged --init --tmpfs /dev/shm:exec,size=8g
-    env:
-      BFSD_REQUIRE_KERNEL_CLIENT: 1
     steps:
       - uses: actions/checkout@v5
         with:

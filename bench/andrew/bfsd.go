@@ -71,7 +71,8 @@ func (b *benchmark) build(ctx context.Context, log io.Writer) (clean func() erro
 		if t.target.old {
 			binary, source, advice = binary+"-old", b.options.Old, "--old must name a checkout of it"
 		}
-		cmd := exec.CommandContext(ctx, "go", "build", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
+		// Each checkout gets its own profile, whatever GOFLAGS says.
+		cmd := exec.CommandContext(ctx, "go", "build", "-pgo=auto", "-tags", tags, "-o", binary, "bfsd/cmd/bfsd")
 		cmd.Dir, cmd.Stderr = source, log
 		if err := cmd.Run(); err != nil {
 			return nil, errors.Join(fmt.Errorf("build bfsd (%s): %w", advice, err), os.RemoveAll(dir))

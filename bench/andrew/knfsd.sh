@@ -31,7 +31,12 @@ if [ "$VERSION" = 4 ]; then
 	# nfsdcld tells the server that no client has anything to reclaim, so there is no grace period.
 	mkdir /var/lib/nfs/rpc_pipefs
 	mount -t rpc_pipefs pipes /var/lib/nfs/rpc_pipefs
-	nfsdcld --pipefsdir /var/lib/nfs/rpc_pipefs
+	setsid nfsdcld --foreground --pipefsdir /var/lib/nfs/rpc_pipefs </dev/null >/run/nfsdcld.log 2>&1 &
+	# The server waits only a second for nfsdcld, which is ready when it watches for the server's pipe.
+	until grep -qs '^inotify' /proc/$!/fdinfo/*; do
+		kill -0 $! || { cat /run/nfsdcld.log; exit 1; }
+		sleep 0.05
+	done
 	rpc.mountd --port "$MOUNT_PORT"
 	rpc.nfsd --nfs-version 4 8
 	grep -q Y /proc/fs/nfsd/v4_end_grace || echo Y >/proc/fs/nfsd/v4_end_grace

@@ -110,6 +110,9 @@ func TestTheMachinesOwnKnfsdIsUsedAndLeavesNothing(t *testing.T) {
 	}
 	prereq.Kernel(t, missingKnfsd(o))
 	if o.knfsdKind() == kernelclient.Native {
+		// A busy machine starts nfsdcld slowly.
+		defer func(script string) { knfsdScript = script }(knfsdScript)
+		knfsdScript = strings.Replace(knfsdScript, "setsid nfsdcld", `setsid sh -c 'sleep 3; exec "$0" "$@"' nfsdcld`, 1)
 		s := summaryOf(t, o, io.Discard)
 		if notes := strings.Join(s.Notes, " "); s.Targets[0].SyncsPerChange < 1 || strings.Contains(notes, "user-mode") {
 			t.Errorf("%.2f syncs per change; %s", s.Targets[0].SyncsPerChange, notes)

@@ -110,6 +110,7 @@ func TestBadCommandLinesAreRefusedWithAdvice(t *testing.T) {
 		{"gateway with a replica's key", []string{"gateway", "--config", made + "/cluster.toml", "--key", made + "/replica-2/key"}, exit.Failure, "use that of a gateway"},
 		{"gateway with a backup's key", []string{"gateway", "--config", made + "/cluster.toml", "--key", made + "/backup-101/key", "--nfs", "127.0.0.1:0"}, exit.Failure, "is a read-only key"},
 		{"gateway without a key", []string{"gateway", "--config", made + "/cluster.toml"}, exit.Usage, "--key"},
+		{"no time for an answer", []string{"top", "--config", made + "/cluster.toml", "--timeout", "0"}, exit.Usage, "above zero"},
 		{"nobody answers", []string{"status", "--config", made + "/cluster.toml"}, exit.NoQuorum, "0 of 4 replicas answer"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -33,10 +33,42 @@ func TestOnlyATerminalIsAskedBeforeSnapshotsAreDeleted(t *testing.T) {
 		{"--up-to f </dev/null", "", exit.OK, "deleted 2 snapshots: e f"},
 		{"--all 2>/dev/null", "", exit.OK, "deleted 2 snapshots: g h"},
 	} {
-		cmd := exec.CommandContext(t.Context(), "script", "-qec", bfsd+" snapshot delete "+c.flags, "/dev/null") // makes a terminal
-		cmd.Dir, cmd.Stdin = dir, strings.NewReader(c.typed)
-		if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.want) {
-			t.Fatalf("%s, answered with %q: %v: %s", c.flags, c.typed, err, out)
-		}
+		typeOnTerminal(t, dir, bfsd+" snapshot delete "+c.flags, c.typed, c.code, c.want)
+	}
+}
+
+func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
+	tier.Long(t)
+	s, dir := harness.Local(t), t.TempDir()
+	harness.StartUp(s, dir)
+	s.Run("gateway", "add", "mover", "--config", dir+"/cluster.toml")
+	bfsd := terminal.Quote(s.Command(t.Context()).Path)
+	put := bfsd + ` put --key "$(ls gateway-*/key | tail -n 1)" from /to`
+	loseMost := "mkdir -p from; touch from/a from/b from/c; " + put + "; rm from/b from/c; " + put + " --delete"
+	for _, c := range []struct {
+		script, typed string
+		code          int
+		want          string
+	}{
+		{loseMost, "\n", exit.Usage, "This deletes 2 of the 3 files"},
+		{put + " --delete", "y\n", exit.OK, "deleted 2 files"},
+		{loseMost + " --yes", "", exit.OK, "deleted 2 files"},
+		{loseMost + " </dev/null", "", exit.OK, "deleted 2 files"},
+		{"mkdir from/d; " + put + "; rmdir from/d; mv from/a from/z; " + put + " --delete", "", exit.Failure, "nothing was changed"},
+		{put + " --delete --force", "", exit.OK, "deleted 2 files"},
+		{"ln -s z from/link; " + put + " --exclude z", "", exit.OK, "left out 1 of"},
+		{bfsd + " log /to/link", "", exit.OK, linkAdvice},
+		{bfsd + " log --json --gateway Mover --gateway mover", "", exit.OK, `nothing for --gateway "Mover"`},
+	} {
+		typeOnTerminal(t, dir, c.script, c.typed, c.code, c.want)
+	}
+}
+
+func typeOnTerminal(t *testing.T, dir, script, typed string, code int, want string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "script", "-qec", script, "/dev/null")
+	cmd.Dir, cmd.Stdin = dir, strings.NewReader(typed)
+	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), want) {
+		t.Fatalf("%s, answered with %q: %v: %s", script, typed, err, out)
 	}
 }

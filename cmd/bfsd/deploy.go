@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"bfsd/internal/admin/doctor"
@@ -24,12 +23,12 @@ type deployCmd struct {
 	Yes       bool          `help:"Do not ask before the feature level rises, or before --restore ends a cluster."`
 	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore   bool          `help:"Let an imported cluster take over the machines of another, whose data are set aside."`
-	Overwrite bool          `help:"Install cluster.toml although it lacks clients, or a host's file has changed."`
+	Overwrite bool          `help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed."`
 	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up (${default})."`
 }
 
 func (deployCmd) Help() string {
-	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works. Repeat an interrupted command. See docs/deploy.md.
+	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. Repeat an interrupted command. See docs/deploy.md.
 
   bfsd deploy                      # the replicas
   bfsd deploy desk=desk.example    # a gateway, mounted at /mnt/bfsd
@@ -37,9 +36,11 @@ func (deployCmd) Help() string {
 Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deployed, but doctor finds something wrong.`
 }
 
+var errNoTimeout = exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
+
 func (c deployCmd) Run(p *process) error {
 	if c.Timeout <= 0 {
-		return exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
+		return errNoTimeout
 	}
 	whole, err := rollout.Run(p.ctx, rollout.Options{
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
@@ -54,7 +55,7 @@ func (c deployCmd) Run(p *process) error {
 		return err
 	}
 	fmt.Fprintln(p.stdout, "\nbfsd doctor:")
-	printFindings(p, slices.DeleteFunc(slices.Clone(findings), func(f doctor.Finding) bool { return f.Severity == doctor.Fine && f.About != "group" }))
+	doctorCmd{}.print(p, slices.DeleteFunc(slices.Clone(findings), func(f doctor.Finding) bool { return f.Severity == doctor.Fine && f.About != "group" }))
 	printCounts(p, findings)
 	if !whole { // a replica that was left out may be down
 		return nil
@@ -72,11 +73,8 @@ func (c deployCmd) confirm(p *process, effect string) error {
 
 // deployCommand is the command that other commands print as the next step.
 func deployCommand(file string, args ...string) string {
-	words := []string{terminal.OwnName(), "deploy", "--config", terminal.Quote(file)}
-	for _, arg := range args {
-		words = append(words, terminal.Quote(arg))
-	}
-	return strings.Join(words, " ")
+	args = append([]string{"deploy", "--config", file}, args...)
+	return terminal.OwnName() + " " + terminal.QuoteAll(args...)
 }
 
 // offerDeploy prints a deployCommand, unless the cluster is confined to this machine.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ type doctorCmd struct {
 	ID      *uint32       `name:"id" placeholder:"I" help:"This machine runs replica I: check its key, ports and disk too."`
 	Dir     string        `placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	JSON    bool          `name:"json" help:"Print one JSON object instead of text."`
+	Codes   bool          `help:"Begin each line of a finding with its stable code, or - if it has none."`
 	Timeout time.Duration `default:"2s" help:"How long to wait for each answer."`
 	keyFlags
 }
@@ -31,7 +33,7 @@ func (c doctorCmd) Run(p *process) error {
 		return err
 	}
 	if !c.JSON {
-		printFindings(p, findings)
+		c.print(p, findings)
 		printCounts(p, findings)
 	} else if err := p.printJSON(map[string]any{"findings": findings}); err != nil {
 		return err
@@ -39,11 +41,15 @@ func (c doctorCmd) Run(p *process) error {
 	return failedChecks(findings)
 }
 
-func printFindings(p *process, findings []doctor.Finding) {
+func (c doctorCmd) print(p *process, findings []doctor.Finding) {
 	for _, f := range findings {
-		fmt.Fprintf(p.stdout, "%-8s %s: %s\n", f.Severity, f.About, strings.ReplaceAll(f.What, "\n", "\n         "))
+		code := ""
+		if c.Codes {
+			code = cmp.Or(f.Code, "-") + " "
+		}
+		fmt.Fprintf(p.stdout, "%s%-8s %s: %s\n", code, f.Severity, f.About, strings.ReplaceAll(f.What, "\n", "\n"+code+"         "))
 		if f.Advice != "" {
-			fmt.Fprintf(p.stdout, "         → %s\n", strings.ReplaceAll(f.Advice, "\n", "\n           "))
+			fmt.Fprintf(p.stdout, "%s         → %s\n", code, strings.ReplaceAll(f.Advice, "\n", "\n"+code+"           "))
 		}
 	}
 }

@@ -13,10 +13,14 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
 )
 
 // doctor finds no fault in a healthy real cluster, then reports a stopped replica, in its exit code and in JSON too.
+// The manual's samples of output share this cluster.
 func TestDoctorOnARealCluster(t *testing.T) {
 	tier.Slow(t)
 	s := harness.Local(t)
@@ -31,6 +35,8 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	if code != exit.OK || strings.Contains(out, "wrong  ") || !strings.Contains(out, "0 wrong") || !strings.Contains(out, "4 of 4 replicas work") || !strings.Contains(out, "replica 2 runs on this machine") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}
+	awaitSample(t, dir, "status")
+	checkSampleOfPut(t, dir)
 	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
 	harness.Await(t, "replica 2 to be gone", func() bool { return !clusterdir.InUse(filepath.Join(dir, "replica-2")) }, func() string { return "there" })
 	code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--json", "--timeout", "1m")
@@ -46,6 +52,7 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	if code != exit.Unwell || !found(doctor.Wrong, "replica 2", "nobody listens") || !found(doctor.Warning, "group", "3 of 4") || !found(doctor.Fine, "ports", "does not run") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}
+	awaitSample(t, dir, "doctor")
 	if err := os.WriteFile(conf, []byte("version = 9\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -54,5 +61,33 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	}
 	if code, _, _ := cliRun(t, "doctor", "--config", filepath.Join(dir, "none")); code != exit.Unwell {
 		t.Errorf("no configuration: exit code %d", code)
+	}
+}
+
+func TestDoctorNamesAnOperatorsKeyThatAFileHasReplaced(t *testing.T) {
+	tier.Long(t)
+	s, dir := harness.Local(t), t.TempDir()
+	up, addr := harness.StartUp(s, dir)
+	present, old := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "old.toml")
+	cliOK(t, "gateway", "add", "laptop", "--config", present) // which waits until the state lists the clients
+	cluster, err := config.Load(present)
+	kit.Must(t, err)
+	operator := cluster.Clients[slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.Operator })]
+	text := kit.Read(t, present)
+	kit.Write(t, old, text, 0o644)
+	kit.Write(t, present, strings.Replace(text, operator.Key.String(), auth.GenerateKey().Public().String(), 1), 0o644)
+	var said string
+	isOutdated := func(file string) bool {
+		_, said, _ = cliRun(t, "doctor", "--codes", "--config", file)
+		return strings.Contains(said, "\noutdated-config wrong ")
+	}
+	if isOutdated(present) || isOutdated(old) {
+		t.Fatalf("before the replicas have the new key:\n%s", said)
+	}
+	up.Stop()
+	s.Start("up", "--dir", dir, "--nfs", addr)
+	harness.Await(t, "doctor to object", func() bool { return isOutdated(old) }, func() string { return said })
+	if isOutdated(present) {
+		t.Errorf("with the advised file:\n%s", said)
 	}
 }

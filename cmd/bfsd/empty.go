@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/alecthomas/kong"
 )
@@ -17,7 +18,11 @@ func refuseEmpty(c *kong.Context) error {
 		if p.Flag != nil {
 			given = p.Flag.Value
 		}
-		if given != nil && given.Tag.Has("nonempty") && c.Value(p).Len() == 0 {
+		if given == nil || !given.Tag.Has("nonempty") {
+			continue
+		}
+		list, _ := c.Value(p).Interface().([]string)
+		if c.Value(p).Len() == 0 || (given.Tag.Get("sep") == "none" && slices.Contains(list, "")) {
 			return fmt.Errorf(isEmpty, given.ShortSummary())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"math"
 	"path"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,13 +23,13 @@ import (
 )
 
 type logCmd struct {
-	Path    string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
-	Since   string `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
-	Until   string `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
-	User    string `nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine."`
-	Gateway string `nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port."`
-	Summary bool   `help:"Count the changes of each gateway, machine and user, and name the newest snapshot before them."`
-	JSON    bool   `name:"json" help:"Print one JSON object a line instead of a table."`
+	Path    string   `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
+	Since   string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
+	Until   string   `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
+	User    []string `sep:"none" nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine. Repeat it for several."`
+	Gateway []string `sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
+	Summary bool     `help:"Count the changes of each gateway, machine and user, and name the newest snapshot before them. It may hold earlier damage."`
+	JSON    bool     `name:"json" help:"Print one JSON object a line instead of a table."`
 	operatorFlags
 }
 
@@ -56,7 +57,7 @@ func clusterPath(text string) (string, error) {
 }
 
 func (c logCmd) query() (q audit.Query, err error) {
-	since, until, uid := time.Unix(0, 0), time.Unix(0, math.MaxInt64), uint32(0)
+	since, until, uids := time.Unix(0, 0), time.Unix(0, math.MaxInt64), make([]uint32, len(c.User))
 	q.Path, err = clusterPath(c.Path)
 	if err == nil && c.Since != "" {
 		since, _, err = parse.Moment(c.Since, time.Now())
@@ -67,16 +68,16 @@ func (c logCmd) query() (q audit.Query, err error) {
 	if err == nil && c.Since != "" && until.Before(since) {
 		err = fmt.Errorf("--until %s lies before --since %s", c.Until, c.Since)
 	}
-	if err == nil && c.User != "" {
-		uid, err = userNumber(c.User)
+	for i := 0; err == nil && i < len(uids); i++ {
+		uids[i], err = userNumber(c.User[i])
 	}
 	q.Since, q.NoPaths = fsop.Time(max(since.UnixNano(), 0)), c.Summary
 	q.Wants = func(e *audit.Entry) bool {
 		byUser := e.Source.ID < fsop.SourceCommands
-		if (c.Summary && !byUser) || (c.User != "" && (!byUser || e.UID != uid)) {
+		if (c.Summary && !byUser) || (len(uids) > 0 && (!byUser || !slices.Contains(uids, e.UID))) {
 			return false
 		}
-		return int64(e.Time) <= until.UnixNano() && (c.Gateway == "" || c.Gateway == gatewayOf(e) || c.Gateway == sourceName(e.Source))
+		return int64(e.Time) <= until.UnixNano() && (len(c.Gateway) == 0 || slices.ContainsFunc(c.Gateway, namesGatewayOf(e)))
 	}
 	return q, err
 }
@@ -100,6 +101,10 @@ func gatewayOf(e *audit.Entry) string {
 		return cmp.Or(e.Name, "(replicas)")
 	}
 	return sourceName(e.Source)
+}
+
+func namesGatewayOf(e *audit.Entry) func(string) bool {
+	return func(name string) bool { return name == gatewayOf(e) || name == sourceName(e.Source) }
 }
 
 // author is who has made a change.
@@ -134,8 +139,11 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 		return err
 	}
 	w, found, groups := bufio.NewWriterSize(p.stdout, 64<<10), 0, summary{}
+	unseen, isLink := slices.Clone(c.Gateway), false
 	head, err := audit.Search(o.Ask, q, func(e *audit.Entry) error {
 		found++
+		unseen = slices.DeleteFunc(unseen, namesGatewayOf(e))
+		isLink = isLink || (e.Type == fsop.TypeSymlink && slices.Contains([]string{e.Name, e.ToName}, path.Base(q.Path)))
 		if c.Summary {
 			groups.count(e, machines)
 			return nil
@@ -156,14 +164,18 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	switch {
-	case isUnknown:
+	// A typing error must not look like an all-clear.
+	saysNone := found == 0 && !c.JSON
+	if isUnknown {
 		p.tell(unknown.Error())
+	} else if saysNone {
+		p.tell("the history has no such change")
+	}
+	if isUnknown || isLink || (saysNone && c.Path != "") {
 		p.tell(pathAdvice)
 		p.tell(linkAdvice)
-	case found == 0 && !c.JSON:
-		c.tellNone(p, head)
 	}
+	tellUnseen(p, head, unseen)
 	tellGaps(p, head, q.Since)
 	return nil
 }
@@ -172,19 +184,13 @@ const pathAdvice = "a path begins at the cluster's root, not at the mount point"
 
 const linkAdvice = "the search follows no symbolic link, and expands no pattern"
 
-// tellNone keeps a typing error from looking like an all-clear.
-func (c logCmd) tellNone(p *process, head *fsop.GetHistoryResult) {
-	p.tell("the history has no such change")
-	if c.Path != "" {
-		p.tell(pathAdvice)
-		p.tell(linkAdvice)
-	}
+func tellUnseen(p *process, head *fsop.GetHistoryResult, gateways []string) {
 	var names []string
 	for _, s := range head.Sources {
 		names = append(names, shownText(sourceName(s)))
 	}
-	if c.Gateway != "" && len(names) > 0 {
-		p.tell("it has records of " + strings.Join(names, ", "))
+	for _, name := range gateways {
+		p.tell(fmt.Sprintf("the history shows nothing for --gateway %q; it has records of %s", name, cmp.Or(strings.Join(names, ", "), "none")))
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -49,5 +50,33 @@ func TestLinesOfJSONHaveNoControlCharacters(t *testing.T) {
 	kit.Must(t, printJSONLine(&out, "§\n\x1b\u009b"))
 	if want := `"§\n\u001b\u009b"` + "\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
+
+func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
+	c, _ := parseCommand(strings.Fields("log --user 1 --user 2 --gateway a --gateway b,c"), io.Discard, t.Output())
+	q, err := c.Log.query()
+	kit.Must(t, err)
+	for uid := range uint32(3) {
+		for _, name := range []string{"a", "b,c", "b"} {
+			e := audit.Entry{Record: fsop.Record{UID: uid}, Source: fsop.HistorySource{ID: 100, Name: name}}
+			if want := uid > 0 && name != "b"; q.Wants(&e) != want {
+				t.Errorf("user %d of %s is selected: %t", uid, name, !want)
+			}
+		}
+	}
+}
+
+func TestAFlagThatALaterOneOverridesIsNamed(t *testing.T) {
+	for line, want := range map[string]bool{
+		"quota set --user 1 --user 2 --files 9": true,
+		"key replace --member a --member b":     true,
+		"key replace --member a":                false,
+		"log --user 1 --user 2":                 false,
+	} {
+		_, _, said := cliRun(t, append(strings.Fields(line), "--config", t.TempDir()+"/none.toml")...)
+		if strings.Contains(said, "only the last") != want {
+			t.Errorf("%s says: %s", line, said)
+		}
 	}
 }

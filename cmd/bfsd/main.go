@@ -22,6 +22,7 @@ import (
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/server/profiles"
 )
 
 type cli struct {
@@ -34,6 +35,8 @@ type cli struct {
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the state that each replica of a cluster reports."`
 	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
 	Wait    waitCmd    `cmd:"" group:"inspect" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
+	Du      duCmd      `cmd:"" group:"inspect" help:"Show which directories or users take the space, also in snapshots."`
+	Top     topCmd     `cmd:"" group:"inspect" help:"Show which machines keep the cluster busy."`
 	Log     logCmd     `cmd:"" group:"inspect" help:"Show who has changed which files, and when."`
 	Lock    lockCmd    `cmd:"" group:"inspect" help:"Show the locks on files."`
 	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
@@ -206,6 +209,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 			clusterdir.WarnOfOpenPassphrase(flag.Target.String(), p.log)
 		}
 	}
+	warnOfRepeats(p, c.Context)
 	if err := c.dispatch(p); err != nil {
 		text := err.Error()
 		if ctx.Err() != nil {
@@ -225,6 +229,13 @@ type operatorCommand interface {
 }
 
 func (c *command) dispatch(p *process) error {
+	if name := commandName(c.Context); c.isServer() || name == "up" {
+		stop, err := profiles.Serve(p.ctx, name)
+		if err != nil {
+			return err
+		}
+		defer stop()
+	}
 	selected, ok := c.Selected().Target.Interface().(operatorCommand)
 	if !ok {
 		return c.Run(p)

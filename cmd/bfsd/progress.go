@@ -15,7 +15,12 @@ func newProgress(p *process, total int64, what string, options ...progressbar.Op
 
 // byteProgress implements dump.Progress.
 func (p *process) byteProgress(what string) (set func(done, total uint64), finish func()) {
-	bar := newProgress(p, -1, what, progressbar.OptionShowBytes(true), progressbar.OptionFullWidth())
+	return p.progress(what, progressbar.OptionShowBytes(true))
+}
+
+// progress shows a bar for work whose total is not known at first.
+func (p *process) progress(what string, options ...progressbar.Option) (set func(done, total uint64), finish func()) {
+	bar := newProgress(p, -1, what, append(options, progressbar.OptionFullWidth())...)
 	set = func(done, total uint64) {
 		if total > 0 && bar.GetMax64() != int64(total) {
 			bar.ChangeMax64(int64(total))

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path"
 	"time"
 
@@ -23,6 +22,8 @@ type putCmd struct {
 	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
+	Yes            bool          `help:"Do not ask before --delete deletes most files. Only a terminal is asked."`
+	Force          bool          `help:"Let --delete begin without counting or asking, even if the path or an export keeps none of its files. An empty source is still refused."`
 	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns."`
 	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`
 	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ. Those that only the cluster has fail it only with --delete."`
@@ -57,11 +58,17 @@ func (c putCmd) Run(p *process) error {
 	defer cancel()
 	defer context.AfterFunc(p.ctx, cancel)()
 
-	lines, ended := make(chan putLine), make(chan error)
+	prints, answers, ended := make(chan func()), make(chan error), make(chan error)
 	o := put.Options{
-		Source: c.Source, Target: path.Clean(c.Path), Delete: c.Delete, Exclude: exclude, Timeout: c.Timeout,
-		Tell: func(text string) { lines <- putLine{p.stderr, text} },
-		Plan: func(text string) { lines <- putLine{p.stdout, text} },
+		Source: c.Source, Target: path.Clean(c.Path), Delete: c.Delete, Force: c.Force, Exclude: exclude, Timeout: c.Timeout,
+		Tell: func(text string) { prints <- func() { fmt.Fprintln(p.stderr, text) } },
+		Plan: func(text string) { prints <- func() { fmt.Fprintln(p.stdout, text) } },
+	}
+	if !c.Yes {
+		o.Confirm = func(effect string) error {
+			prints <- func() { answers <- p.confirm(effect) }
+			return <-answers
+		}
 	}
 	if c.DryRun {
 		o.Mode = put.DryRun
@@ -70,21 +77,19 @@ func (c putCmd) Run(p *process) error {
 	}
 	var stats put.Stats
 	go func() { ended <- put.Run(ctx, fsclient.Uncached(conn.Client), o, &stats) }()
-	err = watchPut(p, &stats, lines, ended)
-	if stats.Done.Files.Load() > 0 && ctx.Err() == nil {
+	err = watchPut(p, &stats, prints, ended)
+	if stats.Done.Files.Load() > 0 && ctx.Err() == nil && !errors.Is(err, put.ErrRefused) {
 		fmt.Fprintln(p.stdout, c.summary(&stats)+c.extras(stats.Extra.Load()))
+	}
+	if n := stats.Excluded.Load(); n > 0 {
+		p.tell(fmt.Sprintf("--exclude has left out %d of the source's names, with all below them", n))
 	}
 	return err
 }
 
-type putLine struct {
-	to   io.Writer
-	text string
-}
-
-// watchPut prints lines and progress until a run ends. A terminal has one line of progress, and
+// watchPut runs prints and shows progress until a run ends. A terminal has one line of progress, and
 // a log gets one each minute.
-func watchPut(p *process, s *put.Stats, lines <-chan putLine, ended <-chan error) error {
+func watchPut(p *process, s *put.Stats, prints <-chan func(), ended <-chan error) error {
 	every, erase, end := time.Minute, "", "\n"
 	if isTerminal(p.stderr) {
 		every, erase, end = time.Second/2, "\r\x1b[K", ""
@@ -92,9 +97,9 @@ func watchPut(p *process, s *put.Stats, lines <-chan putLine, ended <-chan error
 	began, ticks := time.Now(), time.Tick(every)
 	for {
 		select {
-		case line := <-lines:
+		case show := <-prints:
 			fmt.Fprint(p.stderr, erase)
-			fmt.Fprintln(line.to, line.text)
+			show()
 		case <-ticks:
 			left := "still counting"
 			if s.Counted.Load() {

@@ -78,7 +78,7 @@ func (c setAsideCmd) Run(p *process) (err error) {
 }
 
 const setAsideWarning = "WARNING: this replica votes again only if three others of four replicas (five of seven) work. " +
-	"Keep the old store, and set no other aside, until bfsd wait succeeds. Until the replica votes, you can stop it and go back:\n" +
+	"Keep the old store, and set no other aside, until bfsd wait succeeds. Until the replica votes, you can stop it and go back, if it is not fetching:\n" +
 	"  bfsd set-aside --undo --dir "
 
 func (c setAsideCmd) undo(p *process) error {

@@ -82,7 +82,7 @@ func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 		case c.JSON:
 			err = json.NewEncoder(&out).Encode(report)
 		case inPlace:
-			out.WriteString("\x1b[H\x1b[2J") // move to the top left, and clear the screen
+			out.WriteString(clearScreen)
 			fmt.Fprintf(&out, "%s, every %v; Ctrl-C ends this\n\n", time.Now().Format(time.TimeOnly), c.Interval)
 			err = report.Print(&out, cluster, c.Config)
 		default:
@@ -101,6 +101,9 @@ func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 		}
 	}
 }
+
+// clearScreen also moves the cursor to the top left.
+const clearScreen = "\x1b[H\x1b[2J"
 
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)

@@ -12,11 +12,12 @@ import (
 	"bfsd/internal/base/parse"
 )
 
-// valueParsers replace kong's, which know no days and read 010 as 8.
+// valueParsers replace kong's, which know no days, read 010 as 8, and alter names that are not UTF-8.
 func valueParsers() []kong.Option {
 	return []kong.Option{
 		parserOf(parse.Duration),
 		parserOf(logLevel),
+		parserOf(func(text string) (string, error) { return text, nil }),
 		parserOf(count[int](strconv.IntSize - 1)),
 		parserOf(count[uint32](32)),
 		parserOf(count[uint64](64)),

@@ -64,7 +64,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          description: "It counts as one of the f faulty ones. Its log, and bfsd doctor on its machine, say why. See docs/recovery.md#replicas-are-down"
+          description: "The replica counts as faulty. Its log, and bfsd doctor on its machine, say why. See docs/recovery.md#replicas-are-down"
 
       - alert: BfsdReplicaHangs
         expr: bfsd_loop_stall_seconds >= 5 unless on (instance) bfsd_disk_stall_seconds >= 5
@@ -72,7 +72,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the event loop of {{ $labels.instance }} has not run for {{ $value | humanizeDuration }}"
-          description: "It counts as one of the f faulty ones. Look into its log, and on its machine for a lack of memory or for reads that hang."
+          description: "The replica counts as faulty. Look into its log, and on its machine for a lack of memory or for reads that hang."
 
       - alert: BfsdTargetsOutdated
         expr: (count(count by (instance) (up{job="bfsd-replica"})) or vector(0)) != bfsd:replicas{instance=""} or count(bfsd_replicas{job="bfsd-replica"} == 0)
@@ -103,14 +103,14 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the state of replica {{ $labels.replica }} differs from that of 2f+1 others"
-          description: "If it says the same of itself (BfsdStateCorrupted), its memory or disk is broken and it has repaired itself; if not, it lies."
+          description: "If BfsdStateCorrupted fires too, the replica has repaired damage from its memory or disk. Otherwise proceed as for BfsdReplicaLies."
 
       - alert: BfsdReplicaMisbehaves
         expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what=~"equivocation|bad_new_view|bad_proposal|refused_message"}[15m]) > 0)) > scalar(bfsd:tolerated{instance=""})
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} sends messages that no correct replica sends"
-          description: "Compare its build with the others' (bfsd status); if that is the same, treat it as BfsdReplicaLies."
+          description: "Compare its build with the others' (bfsd status); if they match, proceed as for BfsdReplicaLies."
 
       - alert: BfsdPrimarySlow
         expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what="slow_primary"}[1h]) > 0)) > scalar(bfsd:tolerated{instance=""})
@@ -141,7 +141,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} batches behind"
-          description: "It counts as one of the f faulty ones while it is. bfsd status says how it catches up and how long that takes; bfsd doctor whether it reaches the others."
+          description: "The replica counts as faulty until it has caught up. bfsd status shows its progress, and bfsd doctor its links."
 
       - alert: BfsdReplicaInDoubt
         expr: bfsd_in_doubt == 1 unless on (instance) bfsd_replicas == 0
@@ -149,7 +149,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} may have forgotten what it said, and does not vote"
-          description: "It votes again by itself once 2f+1 others have passed two checkpoints. More than f in this state wait for each other. See docs/recovery.md#too-few-replicas-can-come-back"
+          description: "It votes again by itself once 2f+1 others have passed two checkpoints. It waits while more than f are in this state or down. If its store was set aside, bfsd set-aside --undo takes it back: docs/recovery.md#too-many-stores-were-set-aside and otherwise docs/recovery.md#too-few-replicas-can-come-back"
 
       - alert: BfsdLinkDown
         expr: bfsd_link_up == 0 and on (instance) up == 1 unless on (instance) bfsd_replicas == 0
@@ -165,7 +165,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "operations of {{ $labels.instance }} get no result"
-          description: "Fewer than 2f+1 replicas work together as far as it can see: bfsd status, then bfsd doctor. See docs/recovery.md#the-mount-hangs"
+          description: "This front end reaches no working quorum. Run bfsd status, then bfsd doctor. See docs/recovery.md#the-mount-hangs"
 
       - alert: BfsdViewChangesOften
         expr: sum by (instance) (increase(bfsd_view_changes_total{reason!="rejoining"}[15m])) > 5
@@ -180,7 +180,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "one in a hundred calls through {{ $labels.instance }} takes more than a second"
-          description: "Look at bfsd_store_sync_seconds (slow disks), bfsd_batch_commit_seconds (slow replicas or network) and view changes."
+          description: "bfsd top shows who keeps the cluster busy. Look at bfsd_store_sync_seconds (slow disks), bfsd_batch_commit_seconds (slow replicas or network) and view changes."
 
       - alert: BfsdDiskSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(bfsd_store_sync_seconds_bucket[5m]))) > 0.5
@@ -188,7 +188,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "syncs of {{ $labels.instance }} take more than half a second"
-          description: "Nothing leaves a replica before its log is on disk. More than f slow disks make everything slow."
+          description: "Nothing leaves a replica before its log is on disk. More than f slow disks make everything slow. bfsd top shows who causes the syncs."
 
       - alert: BfsdDiskHangs
         # BfsdDiskSlow sees only syncs that end.
@@ -197,7 +197,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the disk of {{ $labels.instance }} has not finished a write for {{ $value | humanizeDuration }}"
-          description: "The replica counts as one of the f faulty ones, and goes on by itself when its disk answers. Look for a frozen file system, lost network storage, or errors in dmesg. See docs/recovery.md#a-disk-hangs"
+          description: "The replica counts as faulty, and goes on by itself when its disk answers. Look for a frozen file system, lost network storage, or errors in dmesg. See docs/recovery.md#a-disk-hangs"
 
       - alert: BfsdDiskFull
         # The store's size says little: on a disk of the advised size a full store takes most of it.
@@ -215,7 +215,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the file system is {{ $value | humanizePercentage }} full"
-          description: "Past its limit users get 'no space left on device'. bfsd status shows what is used. See docs/recovery.md#the-file-system-is-full"
+          description: "Past its limit users get 'no space left on device'. bfsd status shows whether bytes or files run out, and bfsd du who has them. bfsd resize --max-files allows more files. See docs/recovery.md#the-file-system-is-full"
 
       - alert: BfsdSnapshotsFillFiles
         # More than f replicas must name the same snapshots, or a liar could have an operator delete any.
@@ -224,7 +224,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the file system is nearly full, and deleting these snapshots would help: {{ $labels.snapshots }}"
-          description: "If anybody misses files, restore them first. bfsd snapshot delete --dry-run {{ $labels.snapshots }} says what it frees. See docs/recovery.md#the-file-system-is-full"
+          description: "If anybody misses files, restore them first. bfsd du shows whose files the snapshots hold. bfsd snapshot delete --dry-run {{ $labels.snapshots }} says what it frees. See docs/recovery.md#the-file-system-is-full"
 
       - alert: BfsdExportNearQuota
         # More than f replicas must say so, each counted once. A median would not do: a liar can invent an export that no other replica has.
@@ -233,7 +233,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "the export {{ $labels.export }} has used more than 90% of its quota"
-          description: "Past its quota users get 'Disk quota exceeded'. bfsd quota show prints what is used, and bfsd quota set --export raises the limit."
+          description: "Past its quota users get 'Disk quota exceeded'. bfsd quota show prints what is used, bfsd du in which directories, and bfsd quota set --export raises the limit."
 
       - alert: BfsdSnapshotOverdue
         # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
@@ -291,7 +291,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A TLS certificate at {{ $labels.instance }} ends within a month, or is unusable ({{ $labels.kind }} {{ $labels.name }})"
-          description: "Renew it: docs/tls.md. Mounts wait without the front end's, and fail without their own."
+          description: "Renew it: docs/tls.md. Mounts wait if the front end's certificate expires, and fail if their machine's does."
 
       - alert: BfsdClientsMisbehave
         expr: sum by (instance, reason) (rate(bfsd_nfs_events_total{reason=~"denied|garbage_arguments|not_rpc|record_too_long|connection_refused"}[5m])) > 1

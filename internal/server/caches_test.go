@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
@@ -13,15 +12,7 @@ import (
 
 func TestReplicasReportEachGatewaysCache(t *testing.T) {
 	world.Run(t, world.Options{Empty: true, Even: true}, func(t *testing.T, w *world.World) {
-		// A new cluster's settings recall everything when they take effect.
-		w.Until("the settings", func() bool {
-			state, ok := w.Replicas[0].Node().State(w.Context())
-			if !ok {
-				return false
-			}
-			defer state.Release()
-			return fsservice.State(state).Settings() != nil
-		})
+		awaitSettings(w)
 		reader, root := w.Gateways[0].Mount()
 		writer, _ := w.Gateways[1].Mount()
 		reported := func(gateway int) observe.CacheUse {

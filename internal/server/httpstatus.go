@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/cluster/verdict"
+	"bfsd/internal/server/activity"
 	"bfsd/internal/server/metrics"
 	"bfsd/internal/server/statuspage"
 	"bfsd/replica"
@@ -26,6 +27,7 @@ type statusSource struct {
 	current    func() *config.Cluster
 	madeKeys   func() []string
 	oldKeys    func() []string
+	activity   *activity.Table
 
 	loading observe.Loading
 	joining atomic.Pointer[observe.Status] // nil unless it is a newcomer
@@ -102,5 +104,6 @@ func serveStatus(ctx context.Context, l net.Listener, node *statusSource, page s
 	})
 	mux.Handle("GET /status", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Status(ctx) }))
 	mux.Handle("GET /api/replica", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Watch(ctx) }))
+	mux.Handle("GET /api/top", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Top(ctx) }))
 	return statuspage.Serve(ctx, l, mux, page, registry)
 }

@@ -110,6 +110,7 @@ func TestNoStatusPathAnswersToForeignNames(t *testing.T) {
 	}{
 		{"/", "evil.example", nil, http.StatusMisdirectedRequest},
 		{"/status", "evil.example", nil, http.StatusMisdirectedRequest},
+		{"/api/top", "evil.example", nil, http.StatusMisdirectedRequest},
 		{"/api/replica", "evil.example", nil, http.StatusMisdirectedRequest},
 		{"/metrics", "evil.example", nil, http.StatusMisdirectedRequest},
 		{"/metrics", "evil.example", page, http.StatusMisdirectedRequest},

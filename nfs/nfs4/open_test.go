@@ -240,3 +240,26 @@ func TestStateidsAreTestedAndFreed(t *testing.T) {
 		c.do(nfsv4.NFS4ERR_BAD_STATEID, root, lookup("f"), o) // it ends with its open
 	}
 }
+
+// An OPEN reads the rights that the ACCESS behind it reports, but only while they hold.
+func TestAccessBehindAnOpenReportsThePresentRights(t *testing.T) {
+	const reads, modifies, looksUp = nfsv4.ACCESS4_READ, nfsv4.ACCESS4_MODIFY, nfsv4.ACCESS4_LOOKUP
+	protect := setAttr(anonymous, modeAttr(0o444))
+	for name, tc := range map[string]struct {
+		between []op
+		want    uint32
+	}{
+		"at once":           {nil, reads | modifies},
+		"after a change":    {[]op{protect}, reads},
+		"of a saved handle": {[]op{&nfsv4.NfsArgop4_OP_SAVEFH{}, protect, &nfsv4.NfsArgop4_OP_RESTOREFH{}}, reads},
+		"of another object": {[]op{root, lookup("d")}, reads | modifies | looksUp},
+	} {
+		c := start(t)
+		c.furnish()
+		res := c.do(okay, slices.Concat([]op{root, opening("f", forReading)}, tc.between, []op{access(reads | modifies | looksUp)})...)
+		got := res[len(res)-1].(*nfsv4.NfsResop4_OP_ACCESS).Opaccess.(*nfsv4.Access4res_NFS4_OK).Resok4.Access
+		if got != tc.want {
+			t.Errorf("%s: ACCESS grants %#x, want %#x", name, got, tc.want)
+		}
+	}
+}

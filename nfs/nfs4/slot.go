@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"bfsd/nfs/internal/shortcrc"
 	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
@@ -62,7 +63,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 // summary is a checksum of the caller and the first operations after SEQUENCE.
 func (c *compound) summary(d *xdr.Decoder) uint32 {
 	rest := c.call.Args[len(c.call.Args)-d.Remaining():]
-	head := binary.BigEndian.AppendUint32(nil, c.call.Cred.UID)
+	head := binary.BigEndian.AppendUint32(make([]byte, 0, 8), c.call.Cred.UID)
 	head = binary.BigEndian.AppendUint32(head, uint32(len(rest)))
-	return crc32.ChecksumIEEE(append(head, rest[:min(len(rest), 512)]...))
+	return crc32.Update(shortcrc.Sum(head), crc32.IEEETable, rest[:min(len(rest), 512)])
 }

@@ -60,7 +60,7 @@ func removeXattr(c *compound, d *xdr.Decoder) action {
 func (c *compound) changeXattr(args fsop.Args) (status, body) {
 	res, result := invoke[*fsop.SetAttrResult](c, args)
 	c.current.attr = res.Wcc.After
-	return result, func(e *xdr.Encoder) { encodeChange(e, &res.Wcc) }
+	return result, func(e *xdr.Encoder) { encodeChange(e, res.Wcc) }
 }
 
 const (

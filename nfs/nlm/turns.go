@@ -2,38 +2,21 @@ package nlm
 
 import (
 	"context"
-	"net/netip"
-	"sync"
+	"fmt"
 
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/rpc"
 	"bfsd/nfs/xdr"
 )
 
-// turns keeps calls by one process about one file in order of arrival on the connection. Calls are served concurrently, but a
-// Linux client that is interrupted while it waits for the reply to LOCK sends UNLOCK right after it (nlmclnt_lock). In the other
-// order they would leave a lock that nobody releases.
-type turns struct {
-	mu   sync.Mutex
-	last map[process]*turn // the latest unfinished call of each process
+// changeQueue is an order.Queue. A front end's Backend is one, so that UNLOCK waits for its writes.
+type changeQueue interface {
+	Enter(*rpc.Call, order.Claims) *order.Turn
 }
 
-// process identifies a process that locks a file.
-type process struct {
-	machine netip.Addr
-	caller  string
-	svid    uint32
-	fh      string
-}
-
-// turn is the place of one call in the order.
-type turn struct {
-	of      process
-	before  *turn         // the previous call, or nil
-	over    chan struct{} // closed when the call has ended
-	unknown bool          // the outcome of the call is unknown; valid once over is closed
-}
-
-// arrived gives a call its turn if it changes a lock (rpc.Program.InOrder).
+// arrived keeps the calls by one process about one file in order (rpc.Program.InOrder). A Linux
+// client that is interrupted while it waits for the reply to LOCK sends UNLOCK right after it
+// (nlmclnt_lock). In the other order they would leave a lock that nobody releases.
 func (s *Server) arrived(rc *rpc.Call) any {
 	args := NewArgs(Proc(rc.Proc))
 	var l *Lock
@@ -51,43 +34,31 @@ func (s *Server) arrived(rc *rpc.Call) any {
 	if args.Decode(d); d.Finish() != nil {
 		return nil
 	}
-	return s.turns.next(process{rc.Peer, l.Caller, l.SVID, string(l.FH)})
+	var claims order.Claims
+	file := order.File(l.FH)
+	claims.Create(file.Entry(fmt.Sprintf("/%v/%d/%s", rc.Peer, l.SVID, l.Caller)))
+	if _, unlocks := args.(*UnlockArgs); unlocks {
+		claims.Unlock(file)
+	}
+	return s.changes.Enter(rc, claims)
 }
 
-func (t *turns) next(of process) *turn {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	own := &turn{of: of, before: t.last[of], over: make(chan struct{})}
-	if t.last == nil {
-		t.last = make(map[process]*turn)
+// awaitTurn limits the wait of a call by UDP, which has no connection to end it.
+func (c *call) awaitTurn() error {
+	ctx := c.ctx
+	if c.rpc.Datagram {
+		timeout, cancel := context.WithTimeout(ctx, c.s.cfg.CallTimeout)
+		defer cancel()
+		ctx = timeout
 	}
-	t.last[of] = own
-	return own
+	return order.TurnOf(c.rpc).Wait(ctx)
 }
 
-// await waits for the previous call. It returns false if the outcome of that is unknown: then this call must not be executed, and
-// the client retransmits both in order.
-func (t *turn) await(ctx context.Context) bool {
-	if t.before == nil {
-		return true
+// endTurn drops the successors of a call without a reply. The client retransmits all in order.
+func (c *call) endTurn() {
+	turn := order.TurnOf(c.rpc)
+	if c.drop {
+		turn.FailSuccessors()
 	}
-	select {
-	case <-t.before.over:
-		known := !t.before.unknown
-		t.before = nil // lets the garbage collector free finished turns
-		return known
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// end completes a call and starts the next one.
-func (t *turns) end(own *turn, known bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.last[own.of] == own {
-		delete(t.last, own.of)
-	}
-	own.unknown = !known
-	close(own.over)
+	turn.End()
 }

@@ -68,6 +68,11 @@ type conn struct {
 	waiting   bool     // waiting for memory to receive it
 	out       []*reply // finished replies that no writer has taken yet
 	writing   bool     // a goroutine is writing
+
+	// Buffers of the goroutine that is writing. They refer to no reply between writes.
+	batch  []*reply
+	pieces [][]byte
+	unsent net.Buffers // the rest of pieces
 }
 
 func newConn(s *Server, nc net.Conn) *conn {
@@ -90,9 +95,10 @@ func addrPortOf(end net.Addr) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// run reads the connection until it ends, or another worker reads on.
-func (c *conn) run() {
-	err := c.read()
+// run reads the connection until it ends, or another worker reads on. It overwrites t, the
+// worker's task, with each call.
+func (c *conn) run(t *task) {
+	err := c.read(t)
 	if errors.Is(err, errPassedOn) {
 		return
 	}
@@ -213,8 +219,7 @@ func (c *conn) deadline(d time.Duration) error {
 }
 
 // read hands calls to workers until the stream ends or is malformed.
-func (c *conn) read() error {
-	var t task // outside of the loop: the program's functions make it escape to the heap
+func (c *conn) read(t *task) error {
 	for {
 		if err := c.await(); err != nil {
 			return err
@@ -239,13 +244,13 @@ func (c *conn) read() error {
 			c.free(c.take())
 			continue
 		}
-		t = task{conn: c, record: record}
+		*t = task{conn: c, record: record}
 		call := &t.call
 		if *call, t.deny, err = parseCall(record.B); err != nil {
 			return fmt.Errorf("%w: %w", errBadRecord, err)
 		}
 		if t.isProbe() { // before c.origin, because it is not the first call
-			upgraded, err := c.probed(&t, offset == 0)
+			upgraded, err := c.probed(t, offset == 0)
 			if err != nil {
 				return err
 			}
@@ -256,7 +261,7 @@ func (c *conn) read() error {
 		}
 		call.Peer, call.Holder = c.caller()
 		call.Local, call.TLS, call.Origin = c.local, c.sealed != nil, c.origin(call.XID, offset)
-		if err := c.authorize(&t); err != nil {
+		if err := c.authorize(t); err != nil {
 			return err
 		}
 		if err := c.reserve(callCost); err != nil {
@@ -273,7 +278,7 @@ func (c *conn) read() error {
 		if !c.begin(call, record, t.cost) {
 			c.srv.pool.Put(record)
 			c.srv.count(EventRepeated)
-			t = task{}
+			*t = task{}
 			continue
 		}
 		c.handlers.Add(1)
@@ -281,11 +286,11 @@ func (c *conn) read() error {
 			c.srv.arrived(call)
 		}
 		if t.cost.bulk > 0 || c.reader.buffered() {
-			c.srv.start(&t)
-		} else if !c.serveAlone(&t) {
+			c.srv.start(t)
+		} else if !c.serveAlone(t) {
 			return errPassedOn
 		}
-		t = task{} // keep nothing of it while waiting
+		*t = task{} // keep nothing of it while waiting
 	}
 }
 

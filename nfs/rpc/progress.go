@@ -19,7 +19,7 @@ type progress struct {
 	since   uint64        // in when the read deadline was last set; only the reading goroutine uses it
 }
 
-func (p *progress) sent() { p.wrote.Store(time.Now().UnixNano()) }
+func (p *progress) sent(now time.Time) { p.wrote.Store(now.UnixNano()) }
 
 // silent returns the time since the peer last sent anything.
 func (p *progress) silent(now time.Time) time.Duration { return now.Sub(time.Unix(0, p.read.Load())) }

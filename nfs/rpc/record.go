@@ -43,6 +43,8 @@ type recordReader struct {
 	// reserve is called before each fragment is read, with the bytes that have arrived, the fragment's length, and whether it is the
 	// last one. It may block or refuse.
 	reserve func(have, n int, last bool) error
+
+	mark [headerLen]byte // buffer of header
 }
 
 func newRecordReader(r io.Reader, pool *bufpool.Pool, limit int, reserve func(have, n int, last bool) error) *recordReader {
@@ -86,11 +88,10 @@ func (r *recordReader) next() (*bufpool.Buffer, error) {
 }
 
 func (r *recordReader) header() (n int, last bool, err error) {
-	var h [headerLen]byte
-	if _, err := io.ReadFull(r.r, h[:]); err != nil {
+	if _, err := io.ReadFull(r.r, r.mark[:]); err != nil {
 		return 0, false, err
 	}
-	v := binary.BigEndian.Uint32(h[:])
+	v := binary.BigEndian.Uint32(r.mark[:])
 	return int(v &^ lastFragment), v&lastFragment != 0, nil
 }
 

@@ -57,10 +57,8 @@ func (c *conn) send(r *reply) {
 		return
 	}
 	c.writing = true
-	var batch []*reply
-	var pieces [][]byte
 	for len(c.out) > 0 {
-		batch = c.takeLocked(batch[:0])
+		batch := c.takeLocked()
 		end := c.progress.out.Load()
 		for _, r := range batch { // set this before writing: the peer's next call may be read before this goroutine continues
 			if end += uint64(r.enc.Len()); r.opens {
@@ -73,40 +71,43 @@ func (c *conn) send(r *reply) {
 		dead := c.dead
 		c.mu.Unlock()
 		if !dead {
-			pieces = c.write(batch, pieces[:0])
+			c.write(batch)
 		}
 		c.mu.Lock()
 		for _, r := range batch {
 			c.releaseLocked(r.cost)
 			c.srv.freeReply(r)
 		}
+		clear(batch)
 	}
 	c.writing = false
 	c.mu.Unlock()
 }
 
 // takeLocked moves the next batch of replies out of the queue.
-func (c *conn) takeLocked(batch []*reply) []*reply {
+func (c *conn) takeLocked() []*reply {
 	n, size := 0, 0
 	for n < len(c.out) && (n == 0 || size+c.out[n].enc.Len() <= batchMax) {
 		size += c.out[n].enc.Len()
 		n++
 	}
-	batch = append(batch, c.out[:n]...)
+	c.batch = append(c.batch[:0], c.out[:n]...)
 	c.out = slices.Delete(c.out, 0, n)
-	return batch
+	return c.batch
 }
 
-// write sends a batch and closes the connection on failure. It returns pieces for reuse.
-func (c *conn) write(batch []*reply, pieces [][]byte) [][]byte {
+// write sends a batch and closes the connection on failure.
+func (c *conn) write(batch []*reply) {
+	c.pieces = c.pieces[:0]
 	for _, r := range batch {
-		pieces = r.enc.Pieces(pieces)
+		c.pieces = r.enc.Pieces(c.pieces)
 	}
 	var err error
 	if c.sealed != nil {
-		err = c.sealed.seal(pieces)
+		err = c.sealed.seal(c.pieces)
 	} else {
-		err = c.put(pieces)
+		c.unsent = c.pieces
+		err = c.put(&c.unsent)
 	}
 	if err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -115,20 +116,20 @@ func (c *conn) write(batch []*reply, pieces [][]byte) [][]byte {
 		c.srv.log.Debug("closed a connection: cannot write a reply", "peer", c.nc.RemoteAddr(), "err", err)
 		c.kill()
 	}
-	clear(pieces)
-	return pieces
+	clear(c.pieces)
 }
 
-// put writes to the socket.
-func (c *conn) put(bufs net.Buffers) error {
+// put writes to the socket, and consumes bufs.
+func (c *conn) put(bufs *net.Buffers) error {
 	for {
-		if err := c.nc.SetWriteDeadline(time.Now().Add(c.srv.limits.Write)); err != nil {
+		now := time.Now()
+		if err := c.nc.SetWriteDeadline(now.Add(c.srv.limits.Write)); err != nil {
 			return err
 		}
-		c.progress.sent()
+		c.progress.sent(now)
 		n, err := bufs.WriteTo(c.nc)
 		c.progress.out.Add(uint64(n))
-		c.progress.sent()
+		c.progress.sent(time.Now())
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !c.srv.patient(uint64(n)) {
 			return err
 		}

@@ -189,7 +189,7 @@ func (s *sealed) flush() error {
 	if unsent == nil {
 		return nil
 	}
-	err := s.conn.put(net.Buffers{*unsent})
+	err := s.conn.put(&net.Buffers{*unsent})
 	*unsent = (*unsent)[:0]
 	unsents.Put(unsent)
 	return err

@@ -44,7 +44,7 @@ func (s *Server) start(t *task) {
 func (w *workers) run(t task) {
 	for more := true; more; {
 		if t.record == nil {
-			t.conn.run()
+			t.conn.run(&t)
 		} else {
 			t.conn.serve(t.conn.ctx, &t)
 		}

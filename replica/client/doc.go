@@ -47,6 +47,9 @@
 // When the replicas change, the client drops all that the old ones have said, and repeats its open
 // calls (membership.go). One made by Dial learns of that by itself (dialer.go).
 //
+// Client.Barrier ends changes that were given up (barrier.go). A client with more slots than the
+// replicas finds that out, and uses fewer (unserved.go).
+//
 // Start reading at Client.Call (client.go). call.go is the life of one call: its plan says what the
 // call does about whatever it lacks.
 //

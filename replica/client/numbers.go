@@ -17,9 +17,9 @@ import (
 // report it or a higher one, so that f liars cannot exhaust the numbers, and if 2f+1 replies report it or a lower one,
 // because these include a correct replica of the 2f+1 that answered the last call.
 
-// learnNumber makes sure that the client's numbers are above those of its previous runs. It uses the caller's slot for
-// the query.
-func (c *Client) learnNumber(ctx context.Context, s *slot) error {
+// learnNumber makes sure that the client's numbers are above those of its previous runs. It uses the first slot,
+// whose owner sends nothing before that: the replicas may not serve the caller's.
+func (c *Client) learnNumber(ctx context.Context) error {
 	if c.begun.Load() || c.cfg.NoReadOnly { // the question would be ordered, perhaps under an old number
 		return nil
 	}
@@ -30,6 +30,7 @@ func (c *Client) learnNumber(ctx context.Context, s *slot) error {
 	if c.begun.Load() { // the previous call has just finished it
 		return nil
 	}
+	s := c.slots[int(c.cfg.FirstSlot)%len(c.slots)]
 	last, err := uint64(0), errEpochOver
 	for errors.Is(err, errEpochOver) {
 		last, err = c.members.Load().askNumber(ctx, s)
@@ -75,7 +76,7 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 	s.mu.Lock()
 	s.asks = true
 	s.mu.Unlock()
-	defer func() { s.stop() }()
+	defer func() { s.timer.stop() }()
 	defer s.end()
 	r, err := a.request(wire.FlagReadOnly|wire.FlagFullReply, 0)
 	if err != nil {

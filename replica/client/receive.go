@@ -38,6 +38,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 	if r.Recall != 0 || r.Recalls != 0 {
 		c.hearOfLease(r)
 	}
+	c.hearControl(r)
 	c.count(c.slots[r.Slot], r)
 }
 
@@ -49,6 +50,7 @@ func (c *membership) count(s *slot, r *wire.Reply) {
 		c.counters.count(&c.counters.LateReplies)
 		return
 	}
+	s.probes[r.Replica].served = true
 	if r.Number > s.number {
 		c.later(s, r)
 		return

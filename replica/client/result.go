@@ -24,7 +24,7 @@ func (a *call) resultTime() time.Duration {
 }
 
 // inFlight counts the calls in flight.
-func (c *Client) inFlight() int { return c.cfg.Slots - len(c.tokens) }
+func (c *Client) inFlight() int { return c.usableSlots() - len(c.tokens) }
 
 // askForResult asks for the result that a quorum agrees on but the replier did not send: first another replica, and then all. All at once
 // would fill this host's link with copies of a large one.

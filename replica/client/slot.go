@@ -1,7 +1,9 @@
 package client
 
 import (
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"bfsd/internal/core/lease"
@@ -15,6 +17,7 @@ type slot struct {
 	numbers wire.Numbers // of the client's key
 	number  uint64       // of the current or last call; only the owner changes it, holding mu
 	passed  uint64       // all later calls have higher numbers
+	call    call         // of callInSlot; only the owner uses it
 
 	mu      sync.Mutex
 	in      uint64 // the membership whose replies count; only the owner changes it
@@ -26,6 +29,9 @@ type slot struct {
 	offer   offer
 	watch   *lease.Watch // of this call
 
+	probes   []slotProbe // by replica
+	unserved atomic.Bool // the replicas ignore this slot; only the owner sets it
+
 	decisions []decision // the newest last: later calls may end before the last reply to a call
 
 	result    Outcome
@@ -36,13 +42,14 @@ type slot struct {
 
 	nudge chan struct{} // tells the owner to look at the result, the votes or the time; capacity 1
 	time  Time
-	stop  func() // stops the timer, which nudges, too
+	timer callTimer // nudges, too; only the owner uses it
 }
 
 func newSlot(id wire.Slot, in *membership, floor uint64, numbers wire.Numbers, t Time) *slot {
 	s := &slot{
-		id: id, numbers: numbers, number: max(floor, numbers.At(t.Now().UnixNano())), nudge: make(chan struct{}, 1), time: t, stop: func() {},
+		id: id, numbers: numbers, number: max(floor, numbers.At(t.Now().UnixNano())), nudge: make(chan struct{}, 1), time: t,
 	}
+	s.timer = callTimer{time: t, wake: s.wake, stop: func() {}}
 	s.enter(in)
 	return s
 }
@@ -62,6 +69,7 @@ func (s *slot) enter(in *membership) {
 	s.votes.init(in.cfg.N)
 	s.votes.reset(s.votes.isRead)
 	s.decisions = nil
+	s.probes = slices.Repeat([]slotProbe{{relinked: true}}, in.cfg.N)
 }
 
 // repeat moves the open call to another epoch. It returns false if the call has its result.
@@ -90,6 +98,9 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	}
 	s.open, s.overtaken, s.watch = true, false, in.expect()
 	clear(s.later)
+	for i := range s.probes {
+		s.probes[i].relinked = false
+	}
 	s.replier, s.asked, s.offer = replier, 0, offer{}
 	s.votes.reset(readOnly)
 	select {

@@ -62,7 +62,10 @@ func (c *Client) Stats() Stats {
 	s := c.counters.Stats
 	s.Replicas = slices.Clone(s.Replicas[:m.cfg.N])
 	c.counters.mu.Unlock()
-	s.View, s.Waiting, s.Slots, s.InFlight = m.views.current(), int(c.waiting.Load()), len(c.slots), c.inFlight()
+	s.View = m.views.current()
+	s.Waiting = int(c.waiting.Load())
+	s.Slots = c.usableSlots()
+	s.InFlight = c.inFlight()
 	s.Avoided = m.repliers.Avoided() + m.carriers.Avoided() + m.talkers.Avoided()
 	c.eachSlot(func(one *slot) { s.LastNumber = max(s.LastNumber, one.number) })
 	return s

@@ -26,6 +26,28 @@ func (machineTime) AfterFunc(d time.Duration, f func()) (stop func()) {
 	return func() { t.Stop() }
 }
 
+// callTimer wakes the calls of a slot. With the machine's time, one runtime timer serves them all.
+type callTimer struct {
+	time   Time
+	wake   func()
+	stop   func()
+	reused *time.Timer // nil before the first reset, and with another Time
+}
+
+// reset calls wake after d, instead of at the time that was set before.
+func (t *callTimer) reset(d time.Duration) {
+	switch _, ofMachine := t.time.(machineTime); {
+	case !ofMachine:
+		t.stop()
+		t.stop = t.time.AfterFunc(d, t.wake)
+	case t.reused == nil:
+		t.reused = time.AfterFunc(d, t.wake)
+		t.stop = func() { t.reused.Stop() }
+	default:
+		t.reused.Reset(d)
+	}
+}
+
 // await waits for a signal, unless ctx ends or the client is closed. Calls wait nowhere else.
 func (c *Client) await(ctx context.Context, signal <-chan struct{}) error {
 	for waits := true; waits; waits = c.cfg.Time.Pause() {

@@ -129,7 +129,8 @@ type ClientStatus struct {
 	Added      []uint32 `json:"added,omitempty"`     // by commands, and not in those files
 	Appointed  []uint32 `json:"appointed,omitempty"` // the operators in those files, also removed ones
 	Removed    []uint32 `json:"removed,omitempty"`
-	Highest    uint32   `json:"highest"` // ever given
+	Highest    uint32   `json:"highest"`           // ever given
+	Revoked    []byte   `json:"revoked,omitempty"` // digests of operators' latest former keys and roles
 }
 
 // RulesStatus reports the version of the service's rules.

@@ -100,7 +100,7 @@ func (c *Core) onFetchRequest(m *wire.FetchRequest, out *Effects) {
 			}
 			reqs = append(reqs, r)
 			size += r.Size()
-			if !r.Large(c.cfg.InlineBytes) { // f+1 replicas have vouched for it there, and its proposal will have the body
+			if onlySmall && c.active { // the backup will accept it (attested.go), and the proposal will have the body
 				c.onRequestAck(&wire.RequestAck{Replica: m.Replica, Client: r.Client, Slot: r.Slot, Number: r.Number, Digest: d}, out)
 			}
 		} else if i := slices.IndexFunc(slots, func(s *slot) bool { b, _ := s.content(d); return b != nil }); i >= 0 {

@@ -33,10 +33,10 @@
 //
 // A replica that has forgotten something does not vote until the others have a checkpoint beyond
 // everything that it can have said (rejoin.go, with the proof). An empty store counts as forgotten
-// unless 2f other replicas confirm that this replica never had a store before; each confirms this
-// only once. So there is no flag that an operator could set wrongly.
+// unless 2f other replicas confirm that this replica never had a store before, and they overrule
+// nobody who has data (vouchers.go). So there is no flag that an operator could set wrongly.
 //
-// With durability "disk", a primary proposes before it has recorded the batch (early.go) and votes
-// afterwards: an operation waits for two syncs instead of three. In exchange, a restarted primary
-// leaves its view.
+// With durability "disk", a primary proposes before it has recorded the batch (early.go) and leaves
+// its view after a restart. Votes leave before they are durable (lazy.go), so an operation waits for
+// one sync.
 package pbft

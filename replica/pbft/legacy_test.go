@@ -78,3 +78,24 @@ func TestVoidBallotsPrepareNothingHere(t *testing.T) {
 		t.Errorf("the replica has accepted (%t) or prepared (%t) %v", s.accepted, s.prepared, s.digest)
 	}
 }
+
+// While a new replica restarts, the quorum needs the old one, which sends no REQUEST-ACK.
+func TestAPrimaryAwaitsNoAcknowledgementOfAnOldReplica(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	const restarting, old = 2, 3
+	primary := c.nodes[0]
+	primary.old = 1 << old
+	c.until(1000*millisecond, func() bool { return primary.core.old != 0 })
+	c.route = func(e envelope) []int64 {
+		_, ack := e.msg.(*wire.RequestAck)
+		if e.from.ID == restarting || (ack && e.from.ID == old) {
+			return nil
+		}
+		return []int64{millisecond}
+	}
+	c.request(c.keys.Request(alice, 0, 1, 0, 0, make([]byte, 2*primary.core.cfg.InlineBytes)), 0, 1, old)
+	c.pass(50 * millisecond)
+	if primary.core.exec.last != 1 {
+		t.Errorf("the large request has not executed: %+v", primary.core.Info())
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"bfsd/internal/base/msgpack"
 	"bfsd/replica/wire"
 )
 
@@ -105,18 +106,15 @@ func decidedRecord(first wire.Seq, digests []wire.Digest) []byte {
 // batchRecord encodes a record, with the content if no earlier record has it.
 func batchRecord(kind byte, f acceptedFields, b *batch) ([]byte, []wire.Gap) {
 	if b == nil || b.logged {
-		return record(kind, &f, 64), nil
+		return append(f.head(kind, 64), msgpack.Nil), nil
 	}
 	b.logged, f.Content = true, b.content
 	size := 128 + len(f.Content)
 	for _, r := range b.requests {
 		size += 16 + r.BodySize() - len(r.Pages().Digests)*wire.PageSize + 18*len(r.Auth)
 	}
-	head := record(kind, &f, size)
-	return wire.AppendBodies(head[:len(head)-1], b.requests) // in place of the last field, which is empty
+	return wire.AppendBodies(f.head(kind, size), b.requests)
 }
-
-func entryRecord(kind byte, e wire.PreparedEntry) []byte { return record(kind, &e, 64) }
 
 func executedRecord(seq wire.Seq) []byte { return record(recordExecuted, &executedFields{seq}, 16) }
 

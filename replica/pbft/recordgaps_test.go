@@ -26,3 +26,17 @@ func TestARecordWithoutItsPagesIsTheSameOnceTheyAreBack(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsWithoutReflectionHaveTheSameBytes(t *testing.T) {
+	for bits := range 64 {
+		e := wire.PreparedEntry{Seq: 1 << bits, Digest: wire.Digest{byte(bits)}, View: 1<<bits - 1, Void: bits%2 == 0}
+		accepted := acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}
+		cookies := cookieFields{Entry: e, Cookies: slices.Repeat([]wire.MAC{{1, 2}}, 1+bits)}
+		bare, _ := batchRecord(recordAccepted, accepted, nil)
+		for fields, got := range map[any][]byte{&e: entryRecord(recordPrepared, e), &accepted: bare, &cookies: cookies.record()} {
+			if want := record(got[0], fields, 0); !bytes.Equal(got, want) {
+				t.Errorf("%+v is %x, want %x", fields, got, want)
+			}
+		}
+	}
+}

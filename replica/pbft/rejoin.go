@@ -37,9 +37,9 @@ type rejoinState struct {
 	doubt       bool     // this replica may have forgotten votes
 	isNew       bool     // its store is new: it may never have had another one
 	spoke       bool     // the log of that store shows a vote, or a view that it may have asked for
-	voted       bool     // it shows a vote
+	admitted    bool     // it shows a vote, or that vouchers have ended the doubt before
 	patient     bool     // see Doubt
-	genesis     wire.Seq // see Doubt
+	firstState  wire.Seq // the checkpoint with which the group began
 	nonce       uint64
 	viewKnown   bool
 	until       wire.Seq // no votes for numbers up to here
@@ -107,13 +107,15 @@ func (c *Core) mayVote(seq wire.Seq) bool {
 func (c *Core) recoverDoubt(rec Recovered) [][]byte {
 	r := &c.rejoin
 	r.births, r.rejoiners, r.answers = make([]uint64, c.n), make([]rejoiner, c.n), make([]*wire.ReplyStable, c.n)
+	r.firstState = c.cfg.Start.Seq
 	d := rec.Doubt
 	if d == nil {
 		return rec.Records
 	}
 	r.doubt, r.isNew, r.nonce, r.viewKnown, r.until = true, d.New, d.Nonce, d.ViewKnown, math.MaxUint64
 	if d.New {
-		r.patient, r.genesis = d.Patient, d.Genesis
+		r.patient = d.Patient
+		r.firstState = max(r.firstState, d.Genesis)
 		return rec.Records
 	}
 	for i := range r.births {
@@ -211,7 +213,6 @@ func (c *Core) estimate(out *Effects) {
 // and begins in view 0 like any new replica.
 func (c *Core) startAsNew(out *Effects) {
 	r := &c.rejoin
-	changed := r.estimated || r.owing
 	if r.estimated {
 		copy(r.births, r.birthsBefore)
 	}
@@ -220,9 +221,10 @@ func (c *Core) startAsNew(out *Effects) {
 		c.active, c.vc.proposed = true, 0
 		c.pace.ViewResumed()
 	}
-	if changed {
-		c.persistView(out)
-	}
+	// The replica vouches for itself. Unlike its votes, this record outlasts a checkpoint that is
+	// stored before the driver has cleared the doubt.
+	r.births[c.me] = r.nonce
+	c.persistView(out)
 	if r.doubt {
 		r.until = 0
 		c.rejoined(out)
@@ -233,7 +235,8 @@ func (c *Core) startAsNew(out *Effects) {
 func (c *Core) recoverSpeech(records []logRecord) {
 	r := &c.rejoin
 	r.spoke = slices.ContainsFunc(records, logRecord.showsSpeech)
-	r.voted = slices.ContainsFunc(records, logRecord.isVote)
+	vouchedForItself := r.isNew && r.births[c.me] == r.nonce
+	r.admitted = vouchedForItself || slices.ContainsFunc(records, logRecord.isVote)
 	if r.spoke && r.owing {
 		r.isNew = false
 	}

@@ -23,7 +23,7 @@ func (c *Core) keepCookies(s *slot, out *Effects) {
 			s.cookies.Cookies[id] = v.cookie
 		}
 	}
-	c.persist(s.seq, func() []byte { return record(recordCookies, s.cookies, 64+18*c.n) }, out)
+	c.persist(s.seq, s.cookies.record, out)
 }
 
 // certificates lists those that have cookies, also beyond the window, by number.

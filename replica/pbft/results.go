@@ -56,10 +56,9 @@ func (c *Core) restoreReplies(replies []ClientReply, seq wire.Seq) {
 		cs.last, cs.lastSeq, cs.result, cs.answered, cs.told = 0, 0, nil, false, toldNothing
 	}
 	for _, r := range replies {
-		if cs := c.clients.ordered(r.Client, r.Slot); cs != nil {
-			cs.last, cs.lastSeq = r.Number, seq
-			c.keepResult(cs, r.Result, wire.ResultDigest(r.Result))
-		}
+		cs := c.clients.ordered(r.Client, r.Slot)
+		cs.last, cs.lastSeq = r.Number, seq
+		c.keepResult(cs, r.Result, wire.ResultDigest(r.Result))
 	}
 }
 
@@ -85,6 +84,9 @@ func (c *Core) resendReply(cs *clientSlot, number uint64, repeated, replier bool
 
 // reply answers a client: the designated replier sends the result, the others its digest (TOCS §5, digest replies).
 func (c *Core) reply(cs *clientSlot, number uint64, seq wire.Seq, result wire.Result, full bool, out *Effects) {
+	if !c.clients.serves(cs.slot) { // a reply would make the client keep using the slot
+		return
+	}
 	r := c.newReply(cs, number, seq, result.Digest)
 	if c.sendsResult(result.Bytes, full) {
 		r.Full, r.Result = true, result.Bytes

@@ -117,3 +117,22 @@ func TestCheckpointsShowAReplicaThatItLags(t *testing.T) {
 		t.Error("the replica does not notice that it lags")
 	}
 }
+
+// The network turns slow, and a batch does not commit. Its client is content with tentative replies,
+// so no request waits.
+func TestTheTimeoutGrowsForAnInheritedBatch(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	c.bench = true
+	c.route = func(e envelope) []int64 {
+		if m, ok := e.msg.(*wire.Commit); ok && m.View == 0 {
+			return nil
+		}
+		return []int64{1500 * millisecond}
+	}
+	c.request(c.keys.Request(alice, 0, 1, 0, 0, []byte("call")), 0)
+	for core := c.nodes[3].core; core.exec.committed == 0; c.pass(100 * millisecond) {
+		if core.view > 6 {
+			t.Fatal("the batch has not committed in six views")
+		}
+	}
+}

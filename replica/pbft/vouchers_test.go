@@ -75,3 +75,59 @@ func TestLateReplicasAreNewDespiteACheckpoint(t *testing.T) {
 		}
 	}
 }
+
+// Two founders are killed before their stores have ceased to count as new. At the next start a
+// checkpoint comes before the vouchers, and drops their votes. Then they are killed again.
+func TestFoundersGoOnAfterACheckpointHasDroppedTheirVotes(t *testing.T) {
+	for _, running := range []int{3, 4} {
+		c := unstarted(t, 1)
+		lose := func(kinds ...wire.Kind) {
+			c.route = func(e envelope) []int64 {
+				if e.is(kinds...) && e.to.ID != 0 {
+					return nil
+				}
+				return []int64{0}
+			}
+		}
+		restart := func(nodes []*node) {
+			for _, n := range nodes {
+				n.crash()
+				n.doubt = &Doubt{Nonce: 7, New: true, Patient: true}
+			}
+			for _, n := range nodes {
+				n.start()
+			}
+			c.pass(1500 * millisecond)
+		}
+		lose(wire.KindCheckpoint)
+		restart(c.nodes[:3])
+		c.order(4, 1)
+		lose(wire.KindReplyStable)
+		restart(c.nodes[1:3])
+		for _, n := range c.nodes[1:3] {
+			if n.stable.seq != 4 || !n.core.Info().Doubt {
+				t.Fatalf("replica %d has stored no checkpoint while in doubt: %+v", n.id, n.core.Info())
+			}
+		}
+		lose()
+		restart(c.nodes[1:running])
+		for _, n := range c.nodes[:running] {
+			if n.core.Info().Doubt {
+				t.Errorf("%d replicas run, but replica %d is still in doubt", running, n.id)
+			}
+		}
+	}
+}
+
+func TestAVoucherThatClaimsStateOnlyDelaysANewGroup(t *testing.T) {
+	c := unstarted(t, 1)
+	for _, n := range c.nodes[:3] {
+		n.start()
+		c.says(3, &wire.ReplyStable{Replica: 3, Nonce: 7, Sound: true, Vouched: true, Prepared: 400}, n.id)
+	}
+	c.pass(1200 * millisecond)
+	c.order(3, 1)
+	if len(c.agreed) != 3 {
+		t.Errorf("%d of 3 operations have committed", len(c.agreed))
+	}
+}

@@ -26,8 +26,8 @@ type courtier struct {
 // courtierLooks is how often a courtier looks at the group.
 const courtierLooks = millisecond
 
-func newCourtier(w *world, index int) *courtier {
-	self := w.faultyClient(index)
+func newCourtier(self faultyClient) *courtier {
+	w := self.w
 	rng := stream(w.plan.secret, streamClients+uint64(self.id))
 	c := &courtier{faultyClient: self, rng: rng, friends: rng.IntN(w.plan.f + 1), early: rng.IntN(2) == 0, double: rng.IntN(3) == 0, slots: 1, growing: rng.IntN(2) == 0}
 	if rng.IntN(2) == 0 {

@@ -5,7 +5,7 @@
 // Replicas and clients are those that ship: replica.Driver with the protocol core, the state transfer of package transfer,
 // and package client. Their calls and transfers run as coroutines. Only what lies beneath is simulated (machine.go,
 // usertime.go).
-// Package world also runs the real links, stores and outboxes, for a twentieth of the seeds in the same time; its seeds do not
+// internal/test/worlds also runs the real links, stores and outboxes, for a twentieth of the seeds in the same time; its seeds do not
 // repeat every step.
 //
 // A run has a safety phase and a liveness phase. The safety phase is one of two kinds. In a storm everything may go
@@ -26,6 +26,7 @@
 //
 // The checkers test the numbered invariants of PROTOCOL.md. After each event a core checks itself. The rest (steps.go, checker.go,
 // promises.go, reads.go, leasecheck.go, kvcheck.go) observe replicas and clients from outside, and share no code with the protocol.
+// A run also fails if its views change too fast, or if it takes too many events (runaway.go).
 //
 // The package knows no file system: a Scenario has the service and the clients' operations. KV is a small one; `bfsd
 // sim` adds the file system.

@@ -37,7 +37,7 @@ func newNetwork(w *world, rng *rand.Rand) *network {
 }
 
 func (nw *network) endpoint(p wire.Principal) int {
-	if p.Role == wire.RoleReplica {
+	if p.Role == wire.RoleReplica || p.ID < clientBase { // a replica's own client is on its machine
 		return int(p.ID)
 	}
 	return nw.w.plan.n + int(p.ID) - clientBase

@@ -133,7 +133,7 @@ func (c *checker) checkViewChange(n *node, m *wire.ViewChange) {
 	}
 }
 
-// noteNewView records a NEW-VIEW that a trusted replica sends or has verified.
+// noteNewView records a NEW-VIEW that a trusted replica makes, sends or has verified.
 func (c *checker) noteNewView(m *wire.NewView) {
 	if known := c.begun[m.View]; !slices.ContainsFunc(known, func(nv *wire.NewView) bool { return slices.Equal(nv.Plan, m.Plan) && nv.Start == m.Start }) {
 		c.begun[m.View] = append(known, m)

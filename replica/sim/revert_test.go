@@ -31,3 +31,11 @@ func TestASavedClientAnswersNoRead(t *testing.T) {
 		t.Error(f)
 	}
 }
+
+// A primary records a NEW-VIEW without a batch that it has prepared, and crashes before it sends
+// that message. Its next VIEW-CHANGE may leave the batch out.
+func TestANewViewThatNeverLeftRefutesACertificate(t *testing.T) {
+	if _, f := Run(Options{Seed: 1331591, Scenario: KV()}); f != nil {
+		t.Error(f)
+	}
+}

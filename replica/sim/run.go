@@ -119,6 +119,7 @@ func Run(o Options) (Stats, *Failure) {
 func run(o Options, p plan) (stats Stats, failure *Failure) {
 	w := newWorld(p, o.Scenario)
 	w.out = o.Trace
+	w.budget = p.eventBudget()
 	defer func() {
 		if r := recover(); r != nil {
 			w.fail("panic: %v\n%s", r, interesting(debug.Stack()))

@@ -51,6 +51,7 @@ const (
 	hoarded   scheme = "hoarding"      // a client that leaves large requests behind: hoarding.go
 	slandered scheme = "slander"       // a client that makes a correct primary look slow: courtier.go
 	crowded   scheme = "crowd"         // hundreds of clients that take turns at that: crowd.go
+	insiders  scheme = "insiders"      // faulty replicas that use their own clients' keys: insider.go
 )
 
 // The bounds of a siege.
@@ -72,6 +73,8 @@ func (p *plan) drawSiege(o Options) {
 	}
 	if s.schemes = plots[rng.IntN(len(plots))]; p.secret>>40%16 == 0 {
 		s.schemes = []scheme{crowded}
+	} else if p.secret>>44%8 == 0 {
+		s.schemes = []scheme{insiders}
 	}
 	p.calmDown()
 	if o.F == 0 && rng.IntN(4) > 0 {
@@ -230,7 +233,11 @@ func (s *siege) judge() {
 	}
 	for i, spent := range s.spent {
 		s.w.tracef("%d calls of client %d took %d µs on average", s.calls[i], clientBase+i, spent/max(1, s.calls[i])/microsecond)
-		if limit := siegeAverage*s.calls[i] + siegeStop*int64(s.w.plan.f); spent > limit {
+		limit := siegeAverage*s.calls[i] + siegeStop*int64(s.w.plan.f)
+		if s.has(clinged) {
+			limit += siegeStop // each client's first late answers to recalls cost it no lease, and not all of them overlap
+		}
+		if spent > limit {
 			s.w.fail("%d calls of client %d took %.1f ms on average, want %d ms at most beside %d ms for each faulty replica; %s",
 				s.calls[i], clientBase+i, float64(spent)/float64(millisecond*max(1, s.calls[i])), siegeAverage/millisecond, siegeStop/millisecond, s.w.state())
 		}

@@ -21,6 +21,7 @@ type world struct {
 	plot   *plot
 	forged forgeries
 
+	viewRate viewRate
 	watchers map[wire.ClientID]*watcher // the faulty clients that hear the replicas
 }
 
@@ -49,6 +50,7 @@ type timeline struct {
 	now       int64 // simulated time since the start, nanoseconds
 	queue     eventQueue
 	scheduled uint64
+	budget    int64 // of events (runaway.go); 0: no limit
 
 	epochs   []*world
 	operator *operator // nil: the replicas never change
@@ -97,7 +99,7 @@ func (w *world) after(delay int64, do func()) { w.schedule(event{at: w.now + del
 func (w *world) next() {
 	e := w.queue.pop()
 	w.now = e.at
-	w.stats.Events++
+	w.countEvent()
 	switch {
 	case e.frame != nil:
 		w.stats.Messages++
@@ -107,7 +109,7 @@ func (w *world) next() {
 			if n.twin != nil {
 				n.twin.arrive(e.from, e.frame)
 			}
-		} else if i := int(e.to.ID) - clientBase; i < len(w.clients) && w.clients[i].w == e.in && !w.clients[i].asleep {
+		} else if i := int(e.to.ID) - clientBase; i >= 0 && i < len(w.clients) && w.clients[i].w == e.in && !w.clients[i].asleep {
 			w.clients[i].arrive(e.from, e.frame)
 		} else if v := e.in.watchers[wire.ClientID(e.to.ID)]; v != nil {
 			v.arrive(e.from, e.frame)

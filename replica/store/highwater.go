@@ -51,8 +51,10 @@ const (
 	markSyncEvery = 100 * time.Millisecond
 )
 
-func (m *mark) encode() []byte {
-	b := make([]byte, 0, epochMarkSize)
+func (m *mark) encode() []byte { return m.encodeIn(new([epochMarkSize]byte)) }
+
+func (m *mark) encodeIn(room *[epochMarkSize]byte) []byte {
+	b := room[:0]
 	b = append(b, markMagic...)
 	b = binary.BigEndian.AppendUint64(b, m.count)
 	b = append(b, m.store[:]...)
@@ -132,6 +134,7 @@ type highWater struct {
 	mu      sync.Mutex
 	file    vfs.File
 	mark    mark
+	encoded [epochMarkSize]byte
 	pending *time.Timer   // will sync the last writes; nil: none planned
 	syncing chan struct{} // closed at the end of the running sync; nil: none
 	late    bool          // a mark was written during the running sync, which may miss it
@@ -209,7 +212,7 @@ func (h *highWater) plan() {
 // write stores the mark in the older slot.
 func (h *highWater) write() error {
 	h.mark.count++
-	if _, err := h.file.WriteAt(h.mark.encode(), slotSize*int64(h.mark.count%2)); err != nil {
+	if _, err := h.file.WriteAt(h.mark.encodeIn(&h.encoded), slotSize*int64(h.mark.count%2)); err != nil {
 		return fmt.Errorf("writing the high-water mark: %w", err)
 	}
 	return nil

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: bfsd
 description: An NFS file server that tolerates Byzantine faults
-version: 0.8.0
-appVersion: "0.8"
+version: 0.9.0
+appVersion: "0.9"
 kubeVersion: ">=1.29.0-0" # for ReadWriteOncePod

@@ -1,6 +1,7 @@
 // Package diff answers the operators' questions about snapshots: what has changed between two
-// (diff.go), and how much space deleting some would free (weigh.go). It changes nothing. Each answer
-// is a bounded part with a cursor, and internal/client/snapshots puts the parts together.
+// (diff.go), how much space deleting some would free (weigh.go), and whose files take the space
+// (usage.go). It changes nothing. Each answer is a bounded part with a cursor, and
+// internal/client/snapshots puts the parts together.
 package diff
 
 import (

@@ -38,14 +38,19 @@ func (t *Table) repeats(r *fsop.Record, s source) bool {
 
 // continues reports whether a record after a time covers r, and no other caller's follows it.
 func (v View) continues(r *fsop.Record, s source, since fsop.Time) bool {
-	var old fsop.Record
 	ino := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64), r.Ino)
 	for back := range min(s.next-s.first, recentChunks) {
 		b, _ := v.Get(chunkKey(s.id, s.next-1-back))
 		if !bytes.Contains(b, ino) { // far cheaper than decoding
 			continue
 		}
-		for chunk := string(b); old.Cut(&chunk); {
+		for {
+			var old fsop.Record
+			texts, rest, ok := fsop.CutRecord(&old, b)
+			if !ok {
+				break
+			}
+			old.Machine, b = string(texts.Machine), rest
 			switch {
 			case old.Time <= since || old.Time > r.Time:
 				return false

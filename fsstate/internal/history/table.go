@@ -119,9 +119,11 @@ func (t *Table) Add(id fsop.Source, r fsop.Record) {
 	if t.repeats(&r, s) {
 		return
 	}
-	chunk, newest := t.View().chunk(id, s.next-1)
+	var newest fsop.Record
+	chunk, _ := t.Keys.Get(chunkKey(id, s.next-1))
+	fsop.CutRecord(&newest, chunk)
 	t.buffer = r.Append(t.buffer[:0])
-	if chunk != "" && len(t.buffer)+len(chunk) <= chunkMax && newest.Time/fsop.Day == r.Time/fsop.Day {
+	if len(chunk) > 0 && len(t.buffer)+len(chunk) <= chunkMax && newest.Time/fsop.Day == r.Time/fsop.Day {
 		t.buffer = append(t.buffer, chunk...)
 		t.Keys.Put(chunkKey(id, s.next-1), t.buffer)
 		return

@@ -52,7 +52,7 @@ func (v View) extents(n *Inode, in extent) (list []extent) {
 		if len(b) != 8 { // fsck reports it
 			return true
 		}
-		e := extent{binary.BigEndian.Uint64(b), k.Lo - layout.SlotExtent + 1}
+		e := extent{binary.BigEndian.Uint64(b) &^ gapBit, k.Lo - layout.SlotExtent + 1}
 		if e.first < in.end {
 			list = append(list, e)
 		}
@@ -166,14 +166,19 @@ func (t *Table) Allocate(n *Inode, from, end uint64) {
 	if t.State.Rules < fsop.RulesReserve {
 		return
 	}
+	t.allocate(n, t.View().toAllocate(n, span{from, end}))
+}
+
+// allocate reserves the holes among some pages, and returns the extent that has them now.
+func (t *Table) allocate(n *Inode, e extent) extent {
 	v := t.View()
-	e := v.toAllocate(n, span{from, end})
 	t.reserve(n, v.missing(n, e)-v.reserved(n, e))
 	old := v.touching(n, e)
 	for _, other := range old {
 		e = extent{min(e.first, other.first), max(e.end, other.end)}
 	}
 	t.replaceExtents(n, old, e)
+	return e
 }
 
 // Deallocate is Punch, and also ends the reservation of the pages that the range covers.

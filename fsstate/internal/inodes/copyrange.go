@@ -53,10 +53,40 @@ func (v View) plan(c *Copying, target *Inode) {
 	c.Count = upTo(min(looked, end))
 }
 
-// PrepareCopy shortens a copy to what one operation does, and is PrepareWrite for that.
+// PrepareCopy shortens a copy to what one operation does and what fits, and is PrepareWrite for that.
 func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
+	t.View().plan(c, n)
+	if s := t.mayCopy(cred, n, c); s != fsop.OK {
+		count := t.longestFit(span{c.To, c.To + c.Count}, func(count uint64) fsop.Status {
+			return t.mayCopy(cred, n, c.beginning(count))
+		})
+		if count == 0 {
+			return s
+		}
+		*c = *c.beginning(count)
+	}
+	first, end := span{c.To, c.To + c.Count}.pages()
+	if !t.ClearTails(n, c.To+c.Count, int(min(end-first, copyPagesMax))+t.Step()) {
+		return fsop.EAGAIN
+	}
+	return fsop.OK
+}
+
+// beginning returns the first bytes of a planned copy.
+func (c *Copying) beginning(count uint64) *Copying {
+	part, end := *c, c.To+count
+	part.Count, part.runs = count, nil
+	for _, run := range c.runs {
+		if run.from < end {
+			part.runs = append(part.runs, span{run.from, min(run.end, end)})
+		}
+	}
+	return &part
+}
+
+// mayCopy checks space and quotas for a planned copy.
+func (t *Table) mayCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 	v, missing := t.View(), uint64(0)
-	v.plan(c, n)
 	for _, run := range c.runs { // they are a page apart, so no two meet the same one
 		missing += v.unpromised(n, run.extent())
 	}
@@ -67,13 +97,9 @@ func (t *Table) PrepareCopy(cred *fsop.Cred, n *Inode, c *Copying) fsop.Status {
 		margin += VersionCharge + n.Lists.Size()
 	}
 	if v.promises(n, extent{first, end}, margin) {
-		return fsop.OK // no tail lies in an extent
+		return fsop.OK
 	}
-	s := t.mayChange(cred, n, missing, kept)
-	if s == fsop.OK && !t.ClearTails(n, c.To+c.Count, int(min(end-first, copyPagesMax))+t.Step()) {
-		return fsop.EAGAIN
-	}
-	return s
+	return t.mayChange(cred, n, missing, kept)
 }
 
 // sharePages appends whole pages without copying them in memory, if the range consists of such.

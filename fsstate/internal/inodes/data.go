@@ -2,6 +2,7 @@ package inodes
 
 import (
 	"cmp"
+	"sort"
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
@@ -39,6 +40,33 @@ func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status 
 	if !t.ClearTails(n, end, int(e.end-e.first)+t.Step()) {
 		return fsop.EAGAIN
 	}
+	if gaps := t.gaps(n, a); gaps != nil {
+		return t.mayOvertake(c, n, e, gaps)
+	}
+	return t.mayWrite(c, n, a)
+}
+
+// WriteFits returns how many of the first bytes fit, of a write that lacks space.
+func (t *Table) WriteFits(c *fsop.Cred, n *Inode, a *fsop.Write) uint32 {
+	return uint32(t.longestFit(span{a.Offset, a.Offset + uint64(len(a.Data))}, func(count uint64) fsop.Status {
+		return t.mayWrite(c, n, &fsop.Write{Offset: a.Offset, Data: a.Data[:count]})
+	}))
+}
+
+// longestFit returns the length of a refused span's longest beginning that ends with a page, and
+// passes a check; 0 if there is none.
+func (t *Table) longestFit(s span, check func(count uint64) fsop.Status) uint64 {
+	if t.State.Rules < fsop.RulesSpace {
+		return 0
+	}
+	e := s.extent()
+	length := func(pages int) uint64 { return max((e.first+uint64(pages))*fsop.PageSize, s.from) - s.from }
+	return length(sort.Search(int(e.end-e.first-1), func(i int) bool { return check(length(i+1)) != fsop.OK }))
+}
+
+// mayWrite checks space and quotas for a write alone.
+func (t *Table) mayWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status {
+	e := span{a.Offset, a.Offset + uint64(len(a.Data))}.extent()
 	if t.mayStore(c, n, (e.end-e.first)*fsop.PageSize, 0) == fsop.OK {
 		return fsop.OK // even if every page were new; a page that is not may have to be kept for a snapshot
 	}
@@ -53,7 +81,11 @@ func (t *Table) PrepareWrite(c *fsop.Cred, n *Inode, a *fsop.Write) fsop.Status 
 // WritePages does a write that PrepareWrite has allowed, and stores the inode. digests are those of
 // its pages, and run has these in the log. Both may be nil.
 func (t *Table) WritePages(n *Inode, a *fsop.Write, digests [][32]byte, run tree.Run) {
+	gaps := t.gaps(n, a)
 	t.writePages(n, a, digests, run)
+	for _, e := range gaps {
+		t.openGap(n, e)
+	}
 	t.State.Written(n)
 	t.Put(n)
 }
@@ -63,6 +95,7 @@ func (t *Table) writePages(n *Inode, a *fsop.Write, digests [][32]byte, run tree
 	t.preservePages(n, e.first, e.end-1, a)
 	if n.Reserved > 0 {
 		t.unreserve(n, t.View().reserved(n, e))
+		defer t.closeGaps(n, e)
 	}
 	pages := t.tree.Reader().Len()
 	if digests != nil {
@@ -100,7 +133,7 @@ func (t *Table) mayStore(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status
 	if n.Removed && bytes > 0 {
 		return t.mayGrowRemoved(c, n, bytes, kept)
 	}
-	if !t.State.Fits(bytes + kept) {
+	if !t.State.Fits(bytes+kept) && !t.View().mayRegrow(n, bytes, kept) {
 		return fsop.ENOSPC
 	}
 	return cmp.Or(t.MayGrow(n.Ino, bytes, 0), t.MayOwn(c, n.UID, bytes, 0))
@@ -157,6 +190,7 @@ func (t *Table) Resize(n *Inode, size uint64) {
 		n.Size = size
 		return
 	}
+	charge, use := n.Used, t.State.Used()
 	t.release(n, extent{layout.PagesOf(size), layout.PageMax})
 	if first := layout.PagesOf(size); t.State.Rules >= fsop.RulesRestore {
 		t.discharge(n, t.cut(n, first)*fsop.PageSize)
@@ -172,4 +206,5 @@ func (t *Table) Resize(n *Inode, size uint64) {
 		}
 	}
 	n.Size = size
+	t.noteTruncation(n, charge, use)
 }

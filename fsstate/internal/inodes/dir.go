@@ -127,8 +127,7 @@ func (v View) DirectoryAt(path string) (uint64, fsop.Status) {
 
 // SetEntry lets a name that a directory has at a slot lead to another inode.
 func (t *Table) SetEntry(dir *Inode, slot uint64, name string, ino uint64) {
-	var buf [EntryHead + fsop.NameMax]byte
-	t.putPair(layout.EntryKey(dir.Ino, slot), AppendEntry(buf[:0], ino, name))
+	t.putPair(layout.EntryKey(dir.Ino, slot), AppendEntry(t.entryBuffer[:0], ino, name))
 	t.effects.Note(layout.EntryKey(dir.Ino, slot))
 }
 

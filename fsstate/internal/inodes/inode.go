@@ -142,7 +142,14 @@ func (n *Inode) Handle() fsop.Handle {
 
 // Attr returns a copy of the attributes that clients see.
 func (n *Inode) Attr() *fsop.Attr {
-	a := &fsop.Attr{
+	a := new(fsop.Attr)
+	n.AttrInto(a)
+	return a
+}
+
+// AttrInto is Attr for a caller that has the memory.
+func (n *Inode) AttrInto(a *fsop.Attr) {
+	*a = fsop.Attr{
 		Type: n.Type, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Size: n.Size, Used: n.Used,
 		Ino: n.Ino, Gen: n.Gen, Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime,
 	}
@@ -152,15 +159,18 @@ func (n *Inode) Attr() *fsop.Attr {
 	if n.Lists.Size() > 0 && fsop.Bare(a) { // lists and extended attributes happen to fill a page
 		a.Used++
 	}
-	return a
-}
-
-func (n *Inode) pre() *fsop.PreAttr {
-	return &fsop.PreAttr{Size: n.Size, Mtime: n.Mtime, Ctime: n.Ctime}
 }
 
 // WccBefore returns the Wcc of an object that has not been changed yet.
-func (n *Inode) WccBefore() fsop.Wcc { return fsop.Wcc{Before: n.pre(), After: n.Attr()} }
+func (n *Inode) WccBefore() fsop.Wcc {
+	var both struct { // one allocation
+		before fsop.PreAttr
+		after  fsop.Attr
+	}
+	both.before = fsop.PreAttr{Size: n.Size, Mtime: n.Mtime, Ctime: n.Ctime}
+	n.AttrInto(&both.after)
+	return fsop.Wcc{Before: &both.before, After: &both.after}
+}
 
 // Regular returns the status of a read or write of n.
 func (n *Inode) Regular() fsop.Status {

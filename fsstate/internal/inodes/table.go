@@ -41,7 +41,11 @@ type Table struct {
 	onErase      func(ino uint64, kept bool)
 	arrival      *fsop.Arrival // of the current operation, if it came with one
 	firstOfBatch bool          // no change before the current one had the same agreed time
-	page         [fsop.PageSize]byte
+
+	// Buffers for values on their way to the tree. Local ones would escape to the heap.
+	page        [fsop.PageSize]byte
+	inodeBuffer [InodeLenMax]byte
+	entryBuffer [EntryHead + fsop.NameMax]byte
 }
 
 // NewTable returns the table in a tree. It calls onErase before an inode goes, and with kept
@@ -111,8 +115,7 @@ func (t *Table) Put(n *Inode) {
 }
 
 func (t *Table) putRecord(n *Inode) {
-	var buf [InodeLenMax]byte
-	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&buf))
+	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&t.inodeBuffer))
 }
 
 // newGeneration returns the generation of a new inode's number. It is derived from the names (Conn)
@@ -121,7 +124,8 @@ func (t *Table) putRecord(n *Inode) {
 func (t *Table) newGeneration(ino uint64) uint64 {
 	s := t.State
 	if t.arrival != nil {
-		s.Secret = sha256.Sum256(append(s.Secret[:len(s.Secret):len(s.Secret)], t.arrival.Conn[:]...))
+		secret := append(make([]byte, 0, sha256.BlockSize), s.Secret[:]...)
+		s.Secret = sha256.Sum256(append(secret, t.arrival.Conn[:]...))
 	}
 	if s.Secret == (fsop.Seed{}) {
 		return layout.Generation(&s.Seed, ino)

@@ -9,8 +9,11 @@ type Ownership struct {
 	Links uint64 // the names of a user's files beyond the first of each; stored unless 0
 }
 
-// QuotasKey is the key of what all users' quotas have in common. It is the last of its tag.
+// QuotasKey is the key of what all users' quotas have in common.
 var QuotasKey = tree.Key{Hi: QuotaTag, Lo: 1 << 32}
+
+// TruncationsKey is the key of the files that may grow back. It is the last of its tag.
+var TruncationsKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 1}
 
 // OwnerKey is the key of a user's ownership.
 func OwnerKey(uid uint32) tree.Key { return tree.Key{Hi: QuotaTag, Lo: uint64(uid)} }

@@ -70,5 +70,9 @@ func (s *Super) SetLimits(maxBytes, maxInodes uint64) {
 // Fits reports whether n more bytes may be charged.
 func (s *Super) Fits(n uint64) bool { return s.Bytes <= s.BytesMax && n <= s.Available() }
 
+// FitsLive reports whether the live files alone may take n more bytes. Renames may have used some of
+// the reserve, so half of it counts as free.
+func (s *Super) FitsLive(n uint64) bool { return s.Bytes+n <= s.BytesMax-s.reserve()/2 }
+
 // Used returns how many bytes files and snapshots take.
 func (s *Super) Used() uint64 { return s.Bytes + s.Held }

@@ -9,7 +9,7 @@ import (
 // Roster is what the table keeps in memory. It is comparable, and what it points to is immutable.
 type Roster struct {
 	keys     *memberKeys
-	revoked  grants
+	Revoked  fsop.Revoked
 	Settings *fsop.Settings // nil while the state has none
 	Ledger   fsop.Ledger    // likewise
 	epoch    uint64         // for which Room was computed
@@ -27,7 +27,7 @@ func Load(r tree.Reader, s *layout.Super, c *Config) (m Roster, err error) {
 	if err != nil {
 		return m, err
 	}
-	m.revoked, err = loadRevoked(r)
+	m.Revoked, err = loadRevoked(r)
 	m.epoch, s.Room = c.Epoch, countRoom(r, c.Replicas)
 	return m, err
 }

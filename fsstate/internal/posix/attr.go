@@ -24,7 +24,7 @@ func SetAttr(t *inodes.Table, c *fsop.Cred, a *fsop.SetAttr, now fsop.Time) *fso
 	}
 	wcc := n.WccBefore()
 	s := checkAndSet(t, c, &n, a, now)
-	wcc.After = n.Attr()
+	n.AttrInto(wcc.After)
 	return &fsop.SetAttrResult{Head: fsop.Head{Status: s}, Wcc: wcc}
 }
 

@@ -175,7 +175,7 @@ func makeInode(t *inodes.Table, c *fsop.Cred, p *place, n *inodes.Inode, set *fs
 	}
 	t.Create(&p.dir, p.slot, p.name, n, target)
 	t.TouchDir(&p.dir, now)
-	p.wcc.After = p.dir.Attr()
+	p.dir.AttrInto(p.wcc.After)
 	return &fsop.CreateResult{Object: n.Handle(), Attr: n.Attr(), Dir: p.wcc}
 }
 

@@ -53,14 +53,18 @@ func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.Wri
 	}
 	wcc := n.WccBefore()
 	if s := mayWrite(t, c, &n, a); s != fsop.OK {
-		return &fsop.WriteResult{Head: fsop.Head{Status: s}, Wcc: wcc}
+		r := &fsop.WriteResult{Head: fsop.Head{Status: s}, Wcc: wcc}
+		if fsop.LacksSpace(s) {
+			r.Count = t.WriteFits(c, &n, a)
+		}
+		return r
 	}
 	if len(a.Data) == 0 {
 		return &fsop.WriteResult{Wcc: wcc} // POSIX write(2) of zero bytes has no other effect
 	}
 	modified(&n, c, now)
 	t.WritePages(&n, a, fsop.DigestsOf(op), fsop.RunOf(op))
-	wcc.After = n.Attr()
+	n.AttrInto(wcc.After)
 	return &fsop.WriteResult{Wcc: wcc, Count: uint32(len(a.Data))}
 }
 

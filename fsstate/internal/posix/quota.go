@@ -17,10 +17,27 @@ func mayMake(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name, bytes ui
 	if n.UID == dir.UID {
 		return t.MayOwn(c, n.UID, name+bytes, 1)
 	}
-	if s := t.MayOwn(c, dir.UID, name, 0); s != fsop.OK {
+	return cmp.Or(mayEnter(t, c, dir, name), t.MayOwn(c, n.UID, bytes, 1), mayName(t, c, dir, n, 1))
+}
+
+// mayLink checks the quotas for another name of an inode.
+func mayLink(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name uint64) fsop.Status {
+	if s := t.MayGrow(dir.Ino, name, 0); s != fsop.OK {
 		return s
 	}
-	return cmp.Or(t.MayOwn(c, n.UID, bytes, 1), mayName(t, c, dir, n, 1))
+	if n.UID == dir.UID { // no other quota bounds the number of such names
+		return t.MayOwn(c, dir.UID, name, 0)
+	}
+	return cmp.Or(mayEnter(t, c, dir, name), mayName(t, c, dir, n, 1))
+}
+
+// mayEnter checks whether a directory's entries may take more bytes. They count for its owner, but
+// the owner's quota stops nobody else, because a team shares directories. mayName bounds the others.
+func mayEnter(t *inodes.Table, c *fsop.Cred, dir *inodes.Inode, bytes uint64) fsop.Status {
+	if t.State.Rules >= fsop.RulesSpace && c.UID != dir.UID {
+		return fsop.OK
+	}
+	return t.MayOwn(c, dir.UID, bytes, 0)
 }
 
 // NameChargeMax is the charge for an entry with the longest name.

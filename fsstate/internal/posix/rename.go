@@ -118,7 +118,7 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 	} else if s := mayName(t, c, m.to, &m.src.n, 0); s != fsop.OK {
 		return s
 	}
-	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), t.MayOwn(c, m.to.UID, more, 0))
+	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), mayEnter(t, c, m.to, more))
 }
 
 func (m *move) mayReplace(c *fsop.Cred, isDir bool) fsop.Status {
@@ -203,7 +203,7 @@ func Link(t *inodes.Table, c *fsop.Cred, a *fsop.Link, now fsop.Time) *fsop.Link
 		case p.slot == 0 || !t.State.Fits(inodes.EntryCharge(a.Name)):
 			s = fsop.ENOSPC
 		default:
-			s = cmp.Or(t.MayGrow(p.dir.Ino, inodes.EntryCharge(a.Name), 0), t.MayOwn(c, p.dir.UID, inodes.EntryCharge(a.Name), 0), mayName(t, c, &p.dir, &n, 1))
+			s = mayLink(t, c, &p.dir, &n, inodes.EntryCharge(a.Name))
 		}
 	}
 	if s != fsop.OK {

@@ -32,9 +32,16 @@ func (c *Cache) Covers(o *fsop.Op) bool { return c.super.DupMax > 0 && o.Machine
 // Find looks up a call that the cache covers; op is its encoding, and arrival may be nil. It
 // returns the first result if the call is a retransmission, and otherwise the place for its result.
 func (c *Cache) Find(via fsop.FrontEnd, o *fsop.Op, op []byte, arrival *fsop.Arrival, now fsop.Time) (first []byte, e Entry) {
-	e = Entry{call: DupCallOf(via, o, op), arrival: arrival}
-	if first = c.firstAnswer(&e, o.XID, now); first == nil && arrival != nil && arrival.Client.Name != "" { // the first copy may have come before an upgrade, by address
-		e.call = dupCallOfClient(via, &arrival.Client, o, op)
+	e.arrival = arrival
+	inSession := arrival != nil && arrival.Client.Name != ""
+	// The first copy of a session's call may have come before an upgrade, by address. An address
+	// without a record has no answers, which spares hashing the operation twice.
+	if !inSession || c.tree.Reader().Has(dupMachineKey(dupAddressOf(via, o))) {
+		e.call = DupCallOf(via, o, op)
+		first = c.firstAnswer(&e, o.XID, now)
+	}
+	if first == nil && inSession {
+		e.call = c.dupCallOfClient(via, &arrival.Client, o, op)
 		first = c.firstAnswer(&e, o.XID, now)
 	}
 	return bytes.Clone(first), e

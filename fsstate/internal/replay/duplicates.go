@@ -63,31 +63,36 @@ func dupAnswerKey(machine, generation, index uint64) tree.Key {
 // different machines. Loopback clients of the replicas' own front ends count as one, because those
 // replicas share a machine.
 func DupCallOf(via fsop.FrontEnd, o *fsop.Op, op []byte) dupCall {
+	return newDupCall(dupAddressOf(via, o), o.XID, DupHash(op, fsop.DigestsOf(o)))
+}
+
+func newDupCall(machine uint64, xid uint32, hash tree.Key) dupCall {
+	return dupCall{Machine: machine, index: uint64(xid)<<31 | hash.Lo>>33, hash: hash}
+}
+
+// dupAddressOf returns the Machine of DupCallOf.
+func dupAddressOf(via fsop.FrontEnd, o *fsop.Op) uint64 {
 	if a, err := netip.ParseAddr(o.Machine); via < fsop.FirstGateway || err != nil || !a.IsLoopback() {
 		via = fsop.LocalFrontEnd
 	}
 	var place [4 + fsop.MachineMax]byte
 	sum := sha256.Sum256(append(binary.BigEndian.AppendUint32(place[:0], uint32(via)), o.Machine...))
-	d := dupCall{Machine: binary.BigEndian.Uint64(sum[:]) >> 3, hash: DupHash(op, fsop.DigestsOf(o))}
-	d.index = uint64(o.XID)<<31 | d.hash.Lo>>33
-	return d
+	return binary.BigEndian.Uint64(sum[:]) >> 3
 }
 
 // dupCallOfClient identifies a call of a client with a session, without its address.
-func dupCallOfClient(via fsop.FrontEnd, c *fsop.LockClient, o *fsop.Op, op []byte) dupCall {
-	if via < fsop.FirstGateway || c.Via == "" {
+func (c *Cache) dupCallOfClient(via fsop.FrontEnd, client *fsop.LockClient, o *fsop.Op, op []byte) dupCall {
+	if via < fsop.FirstGateway || client.Via == "" {
 		via = fsop.LocalFrontEnd
 	}
-	var buf [dupWhole]byte
-	sum := sha256.Sum256(append(append(binary.BigEndian.AppendUint32(buf[:0], uint32(via)), fsop.ClientMark), c.Name...))
+	sum := sha256.Sum256(append(append(binary.BigEndian.AppendUint32(c.page[:0], uint32(via)), fsop.ClientMark), client.Name...))
 	cred, args, ok := fsop.CutEnvelope(op)
 	if ok && len(args) >= len(fsop.DigestsOf(o))*fsop.PageSize {
 		op = args
 	}
-	head := fsop.AppendEnvelope(buf[:0], &fsop.Op{Cred: cred, Caller: o.Caller, XID: o.XID, Args: o.Args})
-	d := dupCall{Machine: binary.BigEndian.Uint64(sum[:]) >> 3, hash: DupHash(DupHash(op, fsop.DigestsOf(o)).Append(head), nil)}
-	d.index = uint64(o.XID)<<31 | d.hash.Lo>>33
-	return d
+	head := fsop.AppendEnvelope(c.page[:0], &fsop.Op{Cred: cred, Caller: o.Caller, XID: o.XID, Args: o.Args})
+	hash := DupHash(DupHash(op, fsop.DigestsOf(o)).Append(head), nil)
+	return newDupCall(binary.BigEndian.Uint64(sum[:])>>3, o.XID, hash)
 }
 
 // DupHash hashes an encoded operation. The digests of the pages at its end, if known, stand for the

@@ -30,23 +30,14 @@ type Newcomer struct {
 
 // agreedChange returns nil unless f+1 replicas have the same plan. So no liar can invent a change,
 // or make this machine connect to an address.
-func agreedChange(replicas []Replica, f int) *Change {
-	var said []*observe.EpochStatus
-	for _, r := range replicas {
-		if r.Up && r.Epoch != nil && r.Epoch.Plan != nil {
-			said = append(said, r.Epoch)
-		}
-	}
-	for _, candidate := range said {
-		plan := candidate.Plan.Replicas
+func (s Report) agreedChange() *Change {
+	hasPlan := func(r *Replica) bool { return r.Up && r.Epoch != nil && r.Epoch.Plan != nil }
+	for _, candidate := range s.where(hasPlan) {
+		plan := s.Replicas[candidate].Epoch.Plan.Replicas
 		agreed := func(holds func(*observe.EpochStatus) bool) bool {
-			votes := 0
-			for _, e := range said {
-				if slices.EqualFunc(e.Plan.Replicas, plan, samePlace) && holds(e) {
-					votes++
-				}
-			}
-			return votes > f
+			return s.Vouch(func(r *Replica) bool {
+				return hasPlan(r) && slices.EqualFunc(r.Epoch.Plan.Replicas, plan, samePlace) && holds(r.Epoch)
+			})
 		}
 		if !agreed(func(*observe.EpochStatus) bool { return true }) {
 			continue
@@ -117,19 +108,19 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 	for _, n := range s.Change.Newcomers {
 		lines = append(lines, fmt.Sprintf("the new replica %d at %s %s", n.ID, n.Peer, n.Progress()))
 	}
-	found := []Finding{{Warning, "change", strings.Join(lines, "\n"), advice}}
+	found := []Finding{{Severity: Warning, About: "change", What: strings.Join(lines, "\n"), Advice: advice}}
 	for _, r := range s.Replicas {
 		if r.Up && r.Epoch != nil && r.Epoch.NoOffer != "" {
 			what := fmt.Sprintf("it does not agree to the change, and says: %.300q", r.Epoch.NoOffer)
-			found = append(found, Finding{Warning, fmt.Sprintf("replica %d", r.ID), what, "Look into its log, and compare its cluster.toml with the operator's."})
+			found = append(found, Finding{Severity: Warning, About: fmt.Sprintf("replica %d", r.ID), What: what, Advice: "Look into its log, and compare its cluster.toml with the operator's."})
 		}
 	}
 	for _, g := range s.gateways(cluster) {
 		switch {
 		case !g.KnowsEpochs:
-			found = append(found, Finding{Warning, g.about(), "its release cannot follow the change", "Upgrade it: see docs/upgrading.md."})
+			found = append(found, Finding{Severity: Warning, About: g.about(), What: "its release cannot follow the change", Advice: "Upgrade it: see docs/upgrading.md."})
 		case g.Refuses != "":
-			found = append(found, Finding{Warning, g.about(), "it cannot follow the change: " + g.Refuses, "Restart it with the operator's cluster.toml."})
+			found = append(found, Finding{Severity: Warning, About: g.about(), What: "it cannot follow the change: " + g.Refuses, Advice: "Restart it with the operator's cluster.toml."})
 		}
 	}
 	return found

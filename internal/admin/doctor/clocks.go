@@ -47,8 +47,8 @@ func (s Report) clocks(f int, limit time.Duration) (wrong []Finding, apart time.
 			severity = Wrong
 		}
 		wrong = append(wrong, Finding{
-			severity, about, fmt.Sprintf("its clock is off by %v; replicas refuse a primary whose clock is off by more than %v", off.Round(time.Millisecond), limit),
-			"Run NTP there (chrony, systemd-timesyncd): timedatectl says whether it does.",
+			Severity: severity, About: about, What: fmt.Sprintf("its clock is off by %v; replicas refuse a primary whose clock is off by more than %v", off.Round(time.Millisecond), limit),
+			Advice: "Run NTP there (chrony, systemd-timesyncd): timedatectl says whether it does.",
 		})
 	}
 	for _, r := range s.Replicas {

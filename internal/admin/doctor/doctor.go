@@ -27,12 +27,24 @@ const (
 	Wrong   Severity = "wrong"   // it does not work, or will not after the next fault
 )
 
+// Codes of the findings on which deploy/install acts. Unlike the English, they never change.
+const (
+	badConfig      = "bad-config"
+	badKey         = "bad-key"
+	badAddress     = "bad-address"
+	outdatedConfig = "outdated-config"
+	dropsOperators = "drops-operators"
+	oldKey         = "old-key"
+	newcomerKey    = "newcomer-key"
+)
+
 // Finding is the result of one check.
 type Finding struct {
 	Severity Severity `json:"severity"`
 	About    string   `json:"about"`
 	What     string   `json:"what"`
 	Advice   string   `json:"advice,omitempty"`
+	Code     string   `json:"code,omitempty"`
 }
 
 func (f Finding) String() string {
@@ -67,7 +79,11 @@ func (x *examination) ok(about, what string, args ...any) {
 }
 
 func (x *examination) find(s Severity, about, advice, what string, args ...any) {
-	x.findings = append(x.findings, Finding{s, about, fmt.Sprintf(what, args...), advice})
+	x.findCoded("", s, about, advice, what, args...)
+}
+
+func (x *examination) findCoded(code string, s Severity, about, advice, what string, args ...any) {
+	x.findings = append(x.findings, Finding{Severity: s, About: about, What: fmt.Sprintf(what, args...), Advice: advice, Code: code})
 }
 
 // Examine makes all checks. An error means that they could not run.
@@ -75,7 +91,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	x := &examination{Options: o, machine: thisMachine()}
 	observer, err := Observe(o.Config)
 	if err != nil {
-		x.find(Wrong, "configuration", "Correct the file, or copy it from a machine where it works.", "%v", err)
+		x.findCoded(badConfig, Wrong, "configuration", "Correct the file, or copy it from a machine where it works.", "%v", err)
 		return x.findings, nil
 	}
 	if o.Dir != "" { // the replica's own chain counts even if nobody answers

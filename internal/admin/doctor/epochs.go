@@ -25,17 +25,17 @@ const StaleAdvice = "Open the replicas' peer ports to this machine. If they are 
 // epochFaults reports a change in progress, and what earlier ones have left undone.
 func (s Report) epochFaults(cluster *config.Cluster) (found []Finding) {
 	if s.Stale(cluster.F()) {
-		return []Finding{{Wrong, "this machine", fmt.Sprintf("the replicas have left epoch %d, and it could not follow them", s.Epoch), StaleAdvice}}
+		return []Finding{{Severity: Wrong, About: "this machine", What: fmt.Sprintf("the replicas have left epoch %d, and it could not follow them", s.Epoch), Advice: StaleAdvice}}
 	}
 	for i := range s.Replicas {
 		r, about := &s.Replicas[i], fmt.Sprintf("replica %d", i)
 		if r.Outside != "" {
 			severity, advice := s.outsideAdvice(r, cluster)
-			found = append(found, Finding{severity, about, "it " + s.Verdict.Replicas[i].Why, advice})
+			found = append(found, Finding{Severity: severity, About: about, What: "it " + s.Verdict.Replicas[i].Why, Advice: advice})
 		}
 		if r.Epoch != nil && len(r.Epoch.OldKeys) > 0 {
 			what := fmt.Sprintf("it says that it could not erase old keys: %.300q", strings.Join(r.Epoch.OldKeys, ", "))
-			found = append(found, Finding{Warning, about, what, "Delete them on its machine, where bfsd doctor --id confirms which are old; on Kubernetes, delete its Secret. Its key in force is in its data directory."})
+			found = append(found, Finding{Severity: Warning, About: about, What: what, Advice: "Delete them on its machine, where bfsd doctor --id confirms which are old; on Kubernetes, delete its Secret. Its key in force is in its data directory."})
 		}
 	}
 	return append(found, s.changeFaults(cluster)...)

@@ -87,7 +87,7 @@ func (s Report) lookupFaults() []Finding {
 	if len(lines) == 0 {
 		return nil
 	}
-	return []Finding{{Warning, "this machine", "its name service is slow or fails:\n" + strings.Join(lines, "\n"), lookupAdvice}}
+	return []Finding{{Severity: Warning, About: "this machine", What: "its name service is slow or fails:\n" + strings.Join(lines, "\n"), Advice: lookupAdvice}}
 }
 
 // abandoned reports whether more than f replicas, so a correct one, have no link to a replica.

@@ -83,12 +83,12 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 		case !g.Open:
 		case g.NFS == "":
 			found = append(found, Finding{
-				Warning, g.about(), "it runs an earlier release, which does not tell where it serves NFS",
-				"Upgrade it after all replicas. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
+				Severity: Warning, About: g.about(), What: "it runs an earlier release, which does not tell where it serves NFS",
+				Advice: "Upgrade it after all replicas. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
 			})
 		default:
 			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy admits every machine, and NFS asks for no key", g.NFS)
-			found = append(found, Finding{Warning, g.about(), what, openGatewayAdvice})
+			found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: openGatewayAdvice})
 		}
 	}
 	return found
@@ -107,7 +107,7 @@ func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {
 		if len(g.unlinked) > cluster.F() {
 			what += ", so its calls wait"
 		}
-		found = append(found, Finding{Warning, g.about(), what, "If that lasts, run bfsd doctor on its machine: it needs the peer port of every replica."})
+		found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: "If that lasts, run bfsd doctor on its machine: it needs the peer port of every replica."})
 	}
 	return found
 }

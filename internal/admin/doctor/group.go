@@ -36,7 +36,7 @@ func (x *examination) judge(all Report) {
 	}
 	x.findings = append(x.findings, all.lookupFaults()...)
 	if x.idle && all.Replicas[*x.ID].PID != 0 && all.Replicas[*x.ID].Outside == "" {
-		x.find(Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
+		x.findCoded(badKey, Wrong, "key", "Copy this machine's own key here. If it is to move here, stop it there first: two machines with one key look like a lying replica.",
 			"replica %d runs already, on another machine", *x.ID)
 	}
 	x.quorum(all)
@@ -62,8 +62,11 @@ func (x *examination) quorum(all Report) {
 	case all.Answering() < needed && start != "":
 		x.find(Wrong, "group", start, "%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
-		advice := cmp.Or(all.strandedAdvice(x.cluster), start, keepRunning)
-		x.find(Wrong, "group", advice, "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
+		advice := all.StrandedAdvice(x.cluster)
+		if !all.stranded(x.cluster.F()) {
+			advice = strings.TrimSpace(advice + "\n" + start)
+		}
+		x.find(Wrong, "group", cmp.Or(advice, keepRunning), "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
 	case len(v.Limits) > 0:
 		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
 	case v.Spare == 0 && v.Working < x.cluster.N():
@@ -73,7 +76,7 @@ func (x *examination) quorum(all Report) {
 	}
 }
 
-const starvedAdvice = "A replica stays behind if its link is too narrow, or its disk or processor too slow. Leave it running: it catches up when users write less."
+const starvedAdvice = "A replica stays behind if its link is too narrow, or its disk or processor too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
 
 // standing reports why a running replica does not count. accused covers the suspected ones.
 func (x *examination) standing(s *Report, r *Replica) {
@@ -84,7 +87,7 @@ func (x *examination) standing(s *Report, r *Replica) {
 	case verdict.Starved:
 		x.find(Warning, about, starvedAdvice, "it %s", v.Why)
 	case verdict.InDoubt:
-		if s.stranded(x.cluster.F()) != nil {
+		if s.stranded(x.cluster.F()) {
 			return // quorum names it, and the way out
 		}
 		x.find(Warning, about, fmt.Sprintf("It votes again by itself if %d others do; until then it counts as faulty.", x.cluster.Quorum()), "it may have forgotten what it said, and does not vote")
@@ -225,7 +228,7 @@ func (x *examination) states(s Report) {
 			x.find(Warning, about, lowDiskAdvice, "it has only %s left on its disk", terminal.Size(r.Disk.FreeBytes))
 		}
 		if r.Disk != nil && r.Disk.SyncMs > float64(syncSlow.Milliseconds()) {
-			x.find(Warning, about, "Every write waits for a sync: find out what else uses its disk.", "its syncs take %.0f ms", r.Disk.SyncMs)
+			x.find(Warning, about, "Every write waits for a sync: find out what else uses its disk. To see who causes the syncs: bfsd top --config "+terminal.Quote(x.Config), "its syncs take %.0f ms", r.Disk.SyncMs)
 		}
 	}
 	for _, line := range s.sharedKeys(x.cluster) {
@@ -243,7 +246,7 @@ func (x *examination) states(s Report) {
 	x.findings = append(x.findings, s.gatewayFaults(x.cluster)...)
 	x.findings = append(x.findings, s.trustedReplicas()...)
 	x.accused(&s)
-	if len(x.findings) == before && s.Answering() > 0 && s.stranded(x.cluster.F()) == nil {
+	if len(x.findings) == before && s.Answering() > 0 && !s.stranded(x.cluster.F()) {
 		x.ok("states", "no replica lags, is in doubt or suspects another")
 	}
 }

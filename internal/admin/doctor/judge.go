@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -30,6 +32,20 @@ func (s Report) where(holds func(*Replica) bool) (ids []uint32) {
 	return ids
 }
 
+// listedByMore returns the items that more than n replicas list, sorted. A replica counts once for
+// each item, however often it repeats that.
+func listedByMore[T cmp.Ordered](s Report, n int, list func(*Replica) []T) []T {
+	votes := map[T]int{}
+	for i := range s.Replicas {
+		items := slices.Sorted(slices.Values(list(&s.Replicas[i])))
+		for _, item := range slices.Compact(items) {
+			votes[item]++
+		}
+	}
+	maps.DeleteFunc(votes, func(_ T, count int) bool { return count <= n })
+	return slices.Sorted(maps.Keys(votes))
+}
+
 // alone reports that a replica runs but has no link to the others that run.
 func (s Report) alone(r *Replica) bool {
 	return r.Up && r.Peers == 0 && s.Answering() > 1
@@ -53,6 +69,18 @@ func (s Report) files() *observe.FileUse {
 
 // makeRoom says what to do about a file system that is nearly full.
 func makeRoom(files *observe.FileUse) string {
+	var advice []string
+	if count := (observe.FileUse{Files: files.Files, FilesMax: files.FilesMax}); count.Full() {
+		advice = append(advice, "bfsd du --sort=files shows where the most files are. Remove some, or allow more: bfsd resize --max-files N.")
+	}
+	if excess, _ := files.Excess(); excess > 0 {
+		advice = append(advice, "bfsd du shows what takes the space.", freeBytes(files))
+	}
+	return strings.Join(advice, " ")
+}
+
+// freeBytes may end in a command with names, so no text may follow it.
+func freeBytes(files *observe.FileUse) string {
 	const plain = "Remove some files, or enlarge the file system: bfsd resize."
 	switch s := files.Surplus; {
 	case s == nil && files.SnapshotBytes > 0:
@@ -60,13 +88,10 @@ func makeRoom(files *observe.FileUse) string {
 	case s == nil || len(s.Snapshots) == 0:
 		return plain
 	}
-	var names []string
-	for _, name := range files.Surplus.Snapshots {
-		names = append(names, terminal.Quote(name))
-	}
+	names := files.Surplus.Snapshots
 	return fmt.Sprintf("Enlarge the file system: bfsd resize. If anybody misses files, bfsd snapshot restore brings them back even now. "+
 		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
-		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), strings.Join(names, " "))
+		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), terminal.QuoteAll(names...))
 }
 
 const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops. See docs/recovery.md#a-disk-is-full."
@@ -126,17 +151,10 @@ func (s Report) seeShared(client uint32) (replicas int) {
 
 // followers names the front ends that have promises of 2f+1 replicas.
 func (s Report) followers(cluster *config.Cluster) (names []string) {
-	promises := make(map[uint32]int)
-	for _, r := range s.Replicas {
-		said := r.Followers[:min(len(r.Followers), cluster.N()+len(cluster.Clients))]
-		for i, id := range said {
-			if slices.Contains(said[:i], id) {
-				continue // a faulty replica repeats itself
-			}
-			if promises[id]++; promises[id] == cluster.Quorum() {
-				names = append(names, cluster.FrontEndName(wire.ClientID(id)))
-			}
-		}
+	most := cluster.N() + len(cluster.Clients)
+	promised := func(r *Replica) []uint32 { return r.Followers[:min(len(r.Followers), most)] }
+	for _, id := range listedByMore(s, 2*cluster.F(), promised) {
+		names = append(names, cluster.FrontEndName(wire.ClientID(id)))
 	}
 	slices.Sort(names)
 	return names

@@ -19,7 +19,7 @@ func (x *examination) key(path string) {
 	if err != nil {
 		x.unreadableKey(err)
 	} else if _, err := x.cluster.Keyring(identity); err != nil {
-		x.find(Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", path, x.Config, err)
+		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", path, x.Config, err)
 	} else {
 		x.ok("key", "%s is the key of %v, and private", path, identity.Principal)
 	}
@@ -30,14 +30,14 @@ func (x *examination) unreadableKey(err error) {
 	case errors.Is(err, auth.ErrPassphraseRequired):
 		x.find(Warning, "key", "Name the passphrase, to check the key: --passphrase-file FILE.", "%v", err)
 	case errors.Is(err, fs.ErrNotExist):
-		x.find(Wrong, "key", "Name its file with --key: the service has it in /etc/bfsd/replica-I/key. If it is gone, restore it from a copy; a new key is the last resort, for one replica while the others work.", "%v", err)
+		x.findCoded(badKey, Wrong, "key", "Name its file with --key: the service has it in /etc/bfsd/replica-I/key. If it is gone, restore it from a copy; a new key is the last resort, for one replica while the others work.", "%v", err)
 	default:
-		x.find(Wrong, "key", "Each member needs its own key, in a file that only it may read. If others may have read it, replace it: bfsd member replace for a replica, bfsd key replace for a gateway.", "%v", err)
+		x.findCoded(badKey, Wrong, "key", "Each member needs its own key, in a file that only it may read. If others may have read it, replace it: bfsd member replace for a replica, bfsd key replace for a gateway.", "%v", err)
 	}
 }
 
 // replicaKeys judges a replica's keys as its start would, and returns 0 if they give it no role.
-// deploy/install reads these findings. runs says that the replica runs on this machine.
+// runs says that the replica runs on this machine.
 func (x *examination) replicaKeys(id wire.ReplicaID, dir, given string, runs bool) clusterdir.Role {
 	keys, err := clusterdir.ReadReplicaKeys(x.file, id, dir, given, x.PassphraseFile)
 	if errors.Is(err, fs.ErrNotExist) && x.chain.Epoch() > 0 {
@@ -45,7 +45,7 @@ func (x *examination) replicaKeys(id wire.ReplicaID, dir, given string, runs boo
 		if runs {
 			x.find(Warning, "key", where, "replica %d runs, but %s does not have its key", id, dir)
 		} else {
-			x.find(Wrong, "key", where, "%v", clusterdir.KeyLost(id, dir, x.chain.Epoch()))
+			x.findCoded(badKey, Wrong, "key", where, "%v", clusterdir.KeyLost(id, dir, x.chain.Epoch()))
 		}
 		return 0
 	}
@@ -56,23 +56,19 @@ func (x *examination) replicaKeys(id wire.ReplicaID, dir, given string, runs boo
 	s, err := keys.Standing(x.file, x.chain)
 	switch {
 	case errors.Is(err, clusterdir.ErrKeyLost):
-		x.find(Wrong, "key", "A copy of its first key does not help: delete such copies.", "%v", err)
+		x.findCoded(badKey, Wrong, "key", "A copy of its first key does not help: delete such copies.", "%v", err)
 	case err != nil:
-		x.find(Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", given, x.Config, err)
+		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", given, x.Config, err)
 	case s.Role == clusterdir.Retired:
-		x.find(Wrong, "key", "Switch it off once bfsd member has said so. To serve again, it needs a new key from bfsd member replace or grow.", "this replica %d is retired: it has no key for epoch %d", id, x.chain.Epoch())
+		x.findCoded(badKey, Wrong, "key", "Switch it off once bfsd member has said so. To serve again, it needs a new key from bfsd member replace or grow.", "this replica %d is retired: it has no key for epoch %d", id, x.chain.Epoch())
 	case s.Role == clusterdir.Newcomer:
-		x.ok("key", "%s is the key of a newcomer, and private", s.KeyFile)
+		x.findCoded(newcomerKey, Fine, "key", "", "%s is the key of a newcomer, and private", s.KeyFile)
 	default:
 		x.ok("key", "%s is the key of replica %d, and private", s.KeyFile, id)
-		if old, err := os.Stat(given); err == nil && !isFile(old, s.KeyFile) {
-			x.find(Warning, "old key", fmt.Sprintf("Delete it, and all copies of it. Keep %s.", s.KeyFile), "%s is of an ended epoch, and useful only to a thief", given)
+		inUse, _ := os.Stat(s.KeyFile) // nil is not the same as any file
+		if old, err := os.Stat(given); err == nil && !os.SameFile(old, inUse) {
+			x.findCoded(oldKey, Warning, "old key", fmt.Sprintf("Delete it, and all copies of it. Keep %s.", s.KeyFile), "%s is of an ended epoch, and useful only to a thief", given)
 		}
 	}
 	return s.Role
-}
-
-func isFile(info fs.FileInfo, path string) bool {
-	other, err := os.Stat(path)
-	return err == nil && os.SameFile(info, other)
 }

@@ -154,9 +154,9 @@ func (x *examination) ports(ctx context.Context, me config.Replica, dir string) 
 			x.ok("ports", "%s (%s) is free; replica %d does not run", a.addr, a.what, me.ID)
 		case errors.Is(err, syscall.EADDRINUSE):
 			x.idle = false
-			x.find(Wrong, "ports", "Stop the program that ss -lntp shows there, or give the replica another port in every copy of cluster.toml.", "%s (%s) is taken by another program", a.addr, a.what)
+			x.findCoded(badAddress, Wrong, "ports", "Stop the program that ss -lntp shows there, or give the replica another port in every copy of cluster.toml.", "%s (%s) is taken by another program", a.addr, a.what)
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			x.find(Wrong, "ports", fmt.Sprintf("Check --id. If others reach this machine at that address (NAT, clouds), add listen = \"0.0.0.0\" to replica %d in cluster.toml; else correct the address in every copy.", me.ID), "%s (%s) is no address of this machine", a.addr, a.what)
+			x.findCoded(badAddress, Wrong, "ports", fmt.Sprintf("Check --id. If others reach this machine at that address (NAT, clouds), add listen = \"0.0.0.0\" to replica %d in cluster.toml; else correct the address in every copy.", me.ID), "%s (%s) is no address of this machine", a.addr, a.what)
 		case errors.Is(err, syscall.EACCES):
 			x.find(Wrong, "ports", "Choose ports above 1023, or run the replica as root.", "no permission to listen on %s (%s): %v", a.addr, a.what, err)
 		default:
@@ -204,10 +204,7 @@ func (x *examination) configuration() {
 	hosts := map[string]int{}
 	local, exposed := 0, false
 	for _, r := range c.Replicas {
-		host, _, err := net.SplitHostPort(r.Peer)
-		if err != nil {
-			continue // config.Load has checked it
-		}
+		host, _, _ := net.SplitHostPort(r.Peer) // config.Load has checked it
 		hosts[host]++
 		if listen.IsLoopback(host) {
 			local++

@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 )
 
@@ -35,6 +37,18 @@ func Observe(path string) (*Observer, error) {
 // the peer addresses, which a firewall may treat differently.
 func (o *Observer) Survey(ctx context.Context, timeout time.Duration) (*config.Cluster, Report) {
 	return o.look(ctx, timeout, func(c *config.Cluster) Report { return survey(ctx, c, timeout, time.Now) })
+}
+
+// Top is statuspage.AskTop for the newest epoch, whose replicas it returns. Their status tells of a
+// later epoch. Both questions leave together, so a hung replica costs one timeout.
+func (o *Observer) Top(ctx context.Context, timeout time.Duration) (cluster *config.Cluster, top statuspage.Top, ok bool) {
+	cluster, _ = o.look(ctx, timeout, func(c *config.Cluster) Report {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { top, ok = statuspage.AskTop(ctx, c, timeout) })
+		return askAll(ctx, nil, c, timeout, time.Now)
+	})
+	return cluster, top, ok
 }
 
 // settleTimeouts is how long Settled waits, in timeouts for an answer.

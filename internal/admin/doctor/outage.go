@@ -19,25 +19,27 @@ const forgottenGenesis = "Only if this cluster has never served, its replicas ne
 
 func lacksGenesis(damage string) bool { return strings.HasPrefix(damage, observe.NoGenesis) }
 
-// stranded lists the replicas that wait to rejoin, if they are more than f: each needs the answers
-// of 2f+1 that have forgotten nothing, so none ever does. A replica of a new cluster is in doubt,
-// too, but only until it has links to 2f others.
-func (s Report) stranded(f int) []uint32 {
-	ids := s.where(func(r *Replica) bool {
+// rejoining lists the replicas that wait for the answers of 2f+1 that have forgotten nothing. A
+// replica of a new cluster is in doubt, too, but only until it has links to 2f others.
+func (s Report) rejoining(f int) []uint32 {
+	return s.where(func(r *Replica) bool {
 		needsAnswers := r.InDoubt && r.DoubtUntil == 0
 		return r.Up && needsAnswers && r.Peers >= 2*f
 	})
-	if len(ids) <= f {
-		return nil
-	}
-	return ids
 }
 
-// strandedAdvice names the way out for stranded replicas; "" if there are none.
-func (s Report) strandedAdvice(cluster *config.Cluster) string {
-	ids := s.stranded(cluster.F())
-	if ids == nil {
-		return ""
+// stranded reports that too many replicas wait to rejoin, so that none ever does.
+func (s Report) stranded(f int) bool { return len(s.rejoining(f)) > f }
+
+// StrandedAdvice names the way out if too few replicas run for others to rejoin; otherwise "".
+func (s Report) StrandedAdvice(cluster *config.Cluster) string {
+	ids := s.rejoining(cluster.F())
+	if !s.stranded(cluster.F()) {
+		down := s.where(func(r *Replica) bool { return r.Error != "" })
+		if ids == nil || len(ids)+len(down) <= cluster.F() || cluster.Durability == config.Memory {
+			return ""
+		}
+		return fmt.Sprintf("Without %s, %s cannot rejoin. %s", numbered(down), numbered(ids), undoAdvice)
 	}
 	empty := s.where(func(r *Replica) bool { return slices.ContainsFunc(r.Damage, lacksGenesis) })
 	if len(empty) == len(s.Replicas) {

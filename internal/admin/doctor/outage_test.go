@@ -46,6 +46,8 @@ func TestAnOutageHasAWayOut(t *testing.T) {
 		{"one is rejoining", func(p *patient) { p.statuses[1].DoubtUntil = 2000 }, "Stop no replica", rescue},
 		{"half of a new cluster runs", func(p *patient) { p.keepLinks(2); p.stop(2, 3) }, "Start the others", rescue},
 		{"one store is lost, and a replica is off", func(p *patient) { p.statuses[1].InDoubt = false; p.stop(3) }, wayOut, rescue},
+		{"or set aside", func(p *patient) { p.statuses[1].InDoubt = false; p.stop(3) }, "replica 0 cannot rejoin. " + undoAdvice, rescue},
+		{"and all others work", func(p *patient) { p.statuses[1].InDoubt = false }, "by itself", undoAdvice},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPatient(t)

@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,14 +18,14 @@ func (x *examination) outdatedFile(all Report) {
 	former := all.vouchedClients(x.file, formerOperator)
 	dropped := all.vouchedClients(x.file, droppedOperators)
 	if len(former) > 0 && (forReplicas || len(dropped) > 0) {
-		x.find(Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
+		x.findCoded(outdatedConfig, Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
 			"A new operator needs a higher id than any client has had.",
 			"%s is outdated: its operator %s has lost its access", x.Config, listed(former))
 		return
 	}
 	const advice = "Unless you mean that, it is outdated: copy their [[client]] entries from the newest cluster.toml, such as a replica's."
 	if forReplicas && len(dropped) > 0 && !isRescue(x.file, all.vouchedClients(x.file, newOperators)) {
-		x.find(Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
+		x.findCoded(dropsOperators, Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
 	}
 	if !x.besideOperator() {
 		return
@@ -49,23 +48,21 @@ func (s Report) CompareClients(file *config.Cluster) (former, lacking []uint32) 
 
 // vouchedClients returns the clients that pick finds in the statuses of more replicas than may lie.
 func (s Report) vouchedClients(file *config.Cluster, pick func(*config.Cluster, *observe.ClientStatus) []uint32) []uint32 {
-	votes := map[uint32]int{}
-	for _, r := range s.Replicas {
+	return listedByMore(s, (len(s.Replicas)-1)/3, func(r *Replica) []uint32 {
 		if r.Clients == nil {
-			continue
+			return nil
 		}
-		picked := pick(file, r.Clients)
-		slices.Sort(picked)
-		for _, id := range slices.Compact(picked) {
-			votes[id]++
-		}
-	}
-	maps.DeleteFunc(votes, func(_ uint32, n int) bool { return n <= (len(s.Replicas)-1)/3 })
-	return slices.Sorted(maps.Keys(votes))
+		return pick(file, r.Clients)
+	})
 }
 
-// formerOperator lists the operator, if any, for whose number the replicas refuse a file.
+// formerOperator lists the operator, if any, for whose number or key the replicas refuse a file.
 func formerOperator(file *config.Cluster, now *observe.ClientStatus) []uint32 {
+	for _, c := range file.Clients {
+		if c.Operator && fsop.Revoked(now.Revoked).Bars(fsop.FrontEnd(c.ID), c.Key.Bytes()) {
+			return []uint32{uint32(c.ID)}
+		}
+	}
 	settings := fsop.Settings{Highest: fsop.FrontEnd(now.Highest)}
 	settings.Members = asMembers(slices.Concat(now.Operators, now.Configured, now.Added), false)
 	settings.Taken.Members = asMembers(now.Appointed, true)

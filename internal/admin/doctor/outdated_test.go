@@ -29,6 +29,7 @@ func TestAnOutdatedFileIsNamed(t *testing.T) {
 	}{
 		"after a rescue":          {desk, rescued, 2, "is outdated: its operator 102"},
 		"a liar":                  {admin, rescued, 1, "[]"},
+		"half a digest":           {admin, observe.ClientStatus{Revoked: make([]byte, 48)}, 4, "[]"},
 		"a later client":          {admin, grown, 2, "lacks the clients 103"},
 		"the same at a gateway":   {desk, grown, 4, "[]"},
 		"older than commands":     {admin, handedOver, 4, "[]"},

@@ -52,7 +52,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if slices.ContainsFunc(s.Verdict.Replicas, func(r verdict.Replica) bool { return r.Is(verdict.Starved) }) {
 		fmt.Fprintf(w, "  %s\n", starvedAdvice)
 	}
-	if advice := s.strandedAdvice(cluster); advice != "" {
+	if advice := s.StrandedAdvice(cluster); advice != "" {
 		fmt.Fprintf(w, "  %s\n", advice)
 	}
 	if note := s.blockedNote(cluster.F()); note != "" {

@@ -94,7 +94,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 		})
 	}
 	wg.Wait()
-	report.Change = agreedChange(report.Replicas, cluster.F())
+	report.Change = report.agreedChange()
 	report.Verdict = Judge(report.Epoch, report.Replicas)
 	report.View = report.Verdict.View
 	report.Primary = uint32(report.View % uint64(cluster.N()))

@@ -45,17 +45,8 @@ func (s Report) NFSAddresses(cluster *config.Cluster) map[string]string {
 
 // certified names the machines with certificates that the export policy admits, according to f+1 replicas.
 func (s Report) certified(f int) (names []string) {
-	said := map[string]int{}
-	for _, r := range s.Replicas {
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(r.Machines))) {
-			said[name]++
-			if said[name] == f+1 && fsop.IsMachineName(name) {
-				names = append(names, name)
-			}
-		}
-	}
-	slices.Sort(names)
-	return names
+	names = listedByMore(s, f, func(r *Replica) []string { return r.Machines })
+	return slices.DeleteFunc(names, func(name string) bool { return !fsop.IsMachineName(name) })
 }
 
 // trustedReplicas reports those that machines with certificates may mount.
@@ -65,8 +56,8 @@ func (s Report) trustedReplicas() []Finding {
 		return nil
 	}
 	return []Finding{{
-		Warning, numbered(ids), "machines with certificates may mount there: a faulty replica can then lie to them, and act as any of them",
-		"Admit them through a gateway instead (bfsd machine add NAME --export PATH --via GATEWAY), with their former limits, or give each a gateway of its own: see docs/tls.md.",
+		Severity: Warning, About: numbered(ids), What: "machines with certificates may mount there: a faulty replica can then lie to them, and act as any of them",
+		Advice: "Admit them through a gateway instead (bfsd machine add NAME --export PATH --via GATEWAY), with their former limits, or give each a gateway of its own: see docs/tls.md.",
 	}}
 }
 

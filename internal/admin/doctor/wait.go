@@ -55,7 +55,7 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 			return nil, ctx.Err()
 		case <-over:
 			why := strings.Join(missing, "; ")
-			if advice := report.strandedAdvice(cluster); advice != "" {
+			if advice := report.StrandedAdvice(cluster); advice != "" {
 				why += ". " + advice
 			}
 			return nil, fmt.Errorf("waited %v, and %s", timeout, why)
@@ -72,9 +72,7 @@ func (s Report) selected(wanted []uint32) ([]uint32, error) {
 		}
 	}
 	if len(wanted) == 0 {
-		for id := range uint32(n) {
-			wanted = append(wanted, id)
-		}
+		return s.where(func(*Replica) bool { return true }), nil
 	}
 	return wanted, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"bfsd/internal/client/audit"
+	"bfsd/internal/cluster/exports"
 	"bfsd/internal/core/fsop"
 )
 
@@ -39,12 +40,8 @@ func (o *Operator) MachineNames() (map[string]string, error) {
 		return nil, err
 	}
 	names := map[string]string{}
-	for _, e := range policy.Exports {
-		for _, m := range fsop.Machines(e.Machines) {
-			if m.Key.IsValid() {
-				names[m.Key.String()] = m.Name
-			}
-		}
+	for _, m := range exports.Certified(policy.Exports) {
+		names[m.Key.String()] = m.Name
 	}
 	return names, nil
 }

@@ -107,6 +107,7 @@ func TestDeleteHandlesALargeDirectory(t *testing.T) {
 	m.deletes = true
 	m.must(Copy)
 	m.sh("rm -r *; touch $(seq 250)")
+	m.forces = true // no file stays
 	m.must(Copy)
 	m.has(m.local(m.from).names())
 }
@@ -159,8 +160,9 @@ func TestExcludeAndDeleteLeaveTheSameNamesAsRsync(t *testing.T) {
 		m.must(Copy)
 		m.sh("cp -a . " + theirs + "; rm -r gone turns; mkdir turns; " + fill)
 		m.deletes, m.exclude = true, []string{pattern}
+		m.from += "/"
 		m.must(Copy, Check)
-		kit.Output(t, exec.Command("rsync", "-a", "--delete", "--exclude", pattern, m.from+"/", theirs))
+		kit.Output(t, exec.Command("rsync", "-a", "--delete", "--exclude", pattern, m.from, theirs))
 		if got, want := m.copied(m.attr("")).names(), m.local(theirs).names(); got != want {
 			t.Errorf("%s leaves\n%s\nand with rsync\n%s", pattern, got, want)
 		}

@@ -57,14 +57,14 @@ func RefuseWholePaths(patterns []string, source, target string) error {
 
 func translate(pattern string) string {
 	begin, end := "/", "/?$"
+	if strings.HasPrefix(pattern, "/") || strings.HasPrefix(pattern, "**") {
+		begin = "^"
+	}
 	hasWildcards := strings.ContainsAny(pattern, "*?[")
 	if rest, ok := strings.CutSuffix(pattern, "/***"); ok {
 		pattern, end = rest, "/"
 	} else if rest, ok := strings.CutSuffix(pattern, "/"); ok {
 		pattern, end = rest, "/$"
-	}
-	if strings.HasPrefix(pattern, "/") || strings.HasPrefix(pattern, "**") {
-		begin = "^"
 	}
 	if !hasWildcards { // then a backslash is an ordinary character
 		return begin + regexp.QuoteMeta(pattern) + end
@@ -84,16 +84,21 @@ func translateToken(token string) string {
 		return "[^/]*"
 	case token[0] == '*':
 		return ".*"
-	case token == "[":
-		return "(" // a class without an end must not compile
-	case strings.HasPrefix(token, "[!"), strings.HasPrefix(token, "[^"):
-		members := token[2:]
-		if members[0] == ']' || members[0] == '-' {
-			members = `\` + members
-		}
-		return "[^/" + members
 	case token[0] == '[':
-		return token
+		if rest, negated := strings.CutPrefix(token, "[!"); negated {
+			token = "[^" + rest
+		}
+		class, err := regexp.Compile(token)
+		if err != nil {
+			return "(" // the pattern must not compile either
+		}
+		var members []byte
+		for c := range rune(256) {
+			if c != '/' && class.MatchString(string(c)) {
+				members = fmt.Appendf(members, `\x%02x`, c)
+			}
+		}
+		return `[\x00` + string(members) + "]" // no name has a NUL, and no class may be empty
 	}
 	return regexp.QuoteMeta(strings.TrimPrefix(token, `\`))
 }

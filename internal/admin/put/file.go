@@ -44,9 +44,6 @@ func (l *links) claim(a *fsop.Attr) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.claimed == nil {
-		l.claimed = map[uint64]bool{}
-	}
 	free := !l.claimed[a.Ino]
 	l.claimed[a.Ino] = true
 	return free

@@ -53,11 +53,13 @@ type Options struct {
 	Source  string // a local directory
 	Target  string // a clean, absolute path in the file system
 	Mode    Mode
-	Delete  bool          // names that only Target has count as differences
-	Exclude Patterns      // neither copied, compared nor deleted
-	Timeout time.Duration // for the first answer; later calls wait for ever
-	Tell    func(string)  // gets a printable line for each problem; calls do not overlap
-	Plan    func(string)  // likewise, for each name that a DryRun would delete
+	Delete  bool                      // names that only Target has count as differences
+	Force   bool                      // Delete does not count its losses first
+	Exclude Patterns                  // neither copied, compared nor deleted
+	Timeout time.Duration             // for the first answer; later calls wait for ever
+	Tell    func(string)              // gets a printable line for each problem; calls may overlap
+	Plan    func(string)              // likewise, for each name that a DryRun would delete
+	Confirm func(effect string) error // may stop a Copy that would delete most files; nil: nobody is asked
 }
 
 // Tally counts names, and the bytes of their files.
@@ -77,6 +79,7 @@ type Stats struct {
 	Need     Tally         // of a DryRun: inodes and space, at most
 	Free     Tally         // at the target, before the run
 	Extra    atomic.Uint64 // names that only Target had; without Delete, a directory counts as one
+	Excluded atomic.Uint64 // names of the source; a directory counts as one
 	Problems atomic.Uint64
 }
 
@@ -102,8 +105,7 @@ type run struct {
 	exported           func() (map[uint64]bool, error) // readExports, once
 	links              links
 
-	telling sync.Mutex
-	lost    map[string]bool // the kinds of loss that have been told; guarded by telling
+	lost sync.Map // its keys are the kinds of loss that have been told
 }
 
 // Run makes Target equal to Source; names that only Target has need Delete. It goes on after a
@@ -115,7 +117,7 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 	}
 	defer source.close()
 	r := &run{
-		Options: o, Stats: stats, backend: backend, root: source, lost: map[string]bool{},
+		Options: o, Stats: stats, backend: backend, root: source, links: links{claimed: map[uint64]bool{}},
 		files: semaphore.NewWeighted(filesInFlight), dirs: semaphore.NewWeighted(dirsInFlight), bytes: semaphore.NewWeighted(bytesInFlight),
 		removals: semaphore.NewWeighted(filesInFlight),
 	}
@@ -176,19 +178,15 @@ func (r *run) finish(at place, err error) {
 	default:
 		r.Problems.Add(1)
 		at.dir.markStale()
-		r.telling.Lock()
-		defer r.telling.Unlock()
 		r.Tell(fmt.Sprintf("%q: %v", r.path(at), err))
 	}
 }
 
 // tellLosses names the first file with each kind of property that bfsd cannot store.
 func (r *run) tellLosses(at place, kinds ...string) {
-	r.telling.Lock()
-	defer r.telling.Unlock()
 	for _, kind := range kinds {
-		if !r.lost[kind] {
-			r.lost[kind] = true
+		_, told := r.lost.LoadOrStore(kind, true)
+		if !told {
 			r.Tell(fmt.Sprintf("not kept, first at %q: %s", r.path(at), kind))
 		}
 	}

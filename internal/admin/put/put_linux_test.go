@@ -35,6 +35,8 @@ type move struct {
 	stats   *Stats
 	timeout time.Duration
 	deletes bool
+	forces  bool
+	confirm func(string) error
 	exclude []string
 }
 
@@ -68,8 +70,14 @@ func (m *move) try(mode Mode) (told string, err error) {
 	m.changes.Store(0)
 	exclude, err := ParsePatterns(m.exclude)
 	kit.Must(m, err)
-	tell := func(line string) { told += line + "\n" }
+	var telling sync.Mutex
+	tell := func(line string) {
+		telling.Lock()
+		defer telling.Unlock()
+		told += line + "\n"
+	}
 	o := Options{Source: m.from, Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
+	o.Force, o.Confirm = m.forces, m.confirm
 	err = Run(m.Context(), m, o, m.stats)
 	if mode != Copy && m.changes.Load() > 0 {
 		m.Errorf("mode %d has changed files", mode)

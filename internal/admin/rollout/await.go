@@ -2,9 +2,7 @@ package rollout
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"bfsd/internal/admin/doctor"
@@ -14,35 +12,17 @@ import (
 	"bfsd/replica/observe"
 )
 
-const (
-	answerTimeout = 2 * time.Second
-	pollInterval  = 200 * time.Millisecond
-)
+const answerTimeout = 2 * time.Second
 
-// survey updates the report. A change of the replicas during a run leaves them all outside the
-// report's epoch, so that no further one is stopped.
-func (d *deployment) survey() { d.report = doctor.Ask(d.ctx, d.cluster, answerTimeout) }
-
-// await asks the replicas until nothing is missing.
-func (d *deployment) await(m *member, goal string, missing func() []string) error {
-	deadline := time.Now().Add(d.Timeout)
-	for first := true; ; first = false {
-		d.survey()
-		reasons := missing()
-		switch {
-		case len(reasons) == 0:
-			return nil
-		case time.Now().After(deadline):
-			return fmt.Errorf("%v: waited %v until %s, but %s; bfsd doctor has advice", m, d.Timeout, goal, strings.Join(reasons, "; "))
-		case first:
-			d.sayf(m, "waiting until %s: %s", goal, strings.Join(reasons, "; "))
-		}
-		select {
-		case <-time.After(pollInterval):
-		case <-d.ctx.Done():
-			return d.ctx.Err()
+// survey asks the replicas and the newcomers. A change of the replicas during a run leaves them all
+// outside the report's epoch, so that no further one is stopped.
+func (d *machines) survey() doctor.Report {
+	for _, m := range d.members {
+		if m.joins && m.runs() {
+			m.joinFaults = d.newcomerFaults(m)
 		}
 	}
+	return doctor.Ask(d.ctx, d.cluster, answerTimeout)
 }
 
 // needed says why the cluster cannot do without a replica now; nil if it can.
@@ -58,27 +38,22 @@ func needed(report doctor.Report, id uint32) []string {
 	return append(v.Reasons(), "calls would wait (--pause allows that)")
 }
 
-func (d *deployment) awaitWork(m *member) error {
-	var goal uint64
-	return d.await(m, "it works", func() []string {
-		switch {
-		case m.joins:
-			return d.newcomerFaults(m)
-		case m.votes():
-			if goal == 0 {
-				goal = d.report.Verdict.Committed
-			}
-			return d.report.Unready([]uint32{m.id}, goal)
-		case connected(d.report, m):
-			return nil
-		case m.role == roleMirror && len(m.secrets) == 0: // its next run may be minutes away
-			return nil
-		}
-		return []string{"the replicas have no link from it"}
-	})
+// unready says why a member does not work yet; nil if it does.
+func (d *deployment) unready(m *member) []string {
+	switch {
+	case m.joins:
+		return m.joinFaults
+	case m.votes():
+		return d.report.Unready([]uint32{m.id}, m.goal)
+	case connected(d.report, m):
+		return nil
+	case m.role == roleMirror && (m.ranWithKey || len(m.secrets) == 0): // its next run may be minutes away
+		return nil
+	}
+	return []string{"the replicas have no link from it"}
 }
 
-func (d *deployment) newcomerFaults(m *member) []string {
+func (d *machines) newcomerFaults(m *member) []string {
 	ctx, cancel := context.WithTimeout(d.ctx, answerTimeout)
 	defer cancel()
 	status, err := statuspage.Status(ctx, nil, m.replica.Status)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,20 +19,19 @@ import (
 
 // objectTo notes a problem of a member. The arguments may be a host's words.
 func (d *deployment) objectTo(m *member, format string, args ...any) {
+	m.failed = true
 	d.object("%v: %s", m, terminal.Printable(fmt.Sprintf(format, args...)))
 }
 
 // checkHost looks at a member's host, and notes its problems.
 func (d *deployment) checkHost(m *member) {
-	if err := m.readSecrets(); err != nil {
-		d.objectTo(m, "%v", err)
-	}
 	if m.role == roleReplica && listen.IsLoopback(hostOf(m.replica.Peer)) {
 		d.objectTo(m, "its address is on loopback: run it with bfsd up, or take it to a machine with bfsd member move")
 		return
 	}
-	if err := d.look(m); err != nil {
-		d.object("%v: logging in: %v\n    ssh must reach the host, and the account (--user) must be root, or use sudo without a password. To go on without this host: --skip %s", m, err, terminal.Quote(m.name))
+	if err := d.world.look(m); err != nil {
+		m.failed = true
+		d.object("%v: logging in: %v\n    ssh must reach the host, and the account (--user) must be root, or use sudo without a password", m, err)
 		return
 	}
 	if m.host.has("lacks") {
@@ -42,9 +40,6 @@ func (d *deployment) checkHost(m *member) {
 	d.checkProgram(m)
 	d.checkOwner(m)
 	d.checkKey(m)
-	if m.host.file != nil && m.host.file.ID == d.file.ID {
-		d.checkFile(m)
-	}
 	if m.role == roleReplica {
 		d.checkClock(m)
 		d.checkAddress(m)
@@ -74,15 +69,23 @@ func (d *deployment) checkProgram(m *member) {
 			return
 		}
 		m.program = d.programs[i]
-		next = m.program.release
+		if d.sendsProgram(m) {
+			next = m.program.release
+		}
 	}
-	level := d.report.Level()
-	switch {
-	case m.role != roleGateway && next.before(firstWithLevel[level]):
-		d.objectTo(m, "release %v cannot run at the cluster's feature level %d: see docs/upgrading.md", next, level)
+	switch err := d.checkLevel(m, next); {
+	case err != nil:
+		d.objectTo(m, "%v", err)
 	case m.program == self && next.before(installed):
 		d.objectTo(m, "it has release %v, and this program is %v: deploy with the later one, or go back with --program", installed, next)
 	}
+}
+
+func (d *deployment) checkLevel(m *member, r release) error {
+	if level := d.report.Level(); m.role != roleGateway && r.before(firstWithLevel[level]) {
+		return fmt.Errorf("release %v cannot run at the cluster's feature level %d: see docs/upgrading.md", r, level)
+	}
+	return nil
 }
 
 // foreignCluster returns the id of another cluster that has the host, or "".
@@ -115,7 +118,7 @@ func (d *deployment) checkOwner(m *member) {
 		owner, _ := auth.ParsePrincipal(h.key.Principal) // an invalid one is not this member either
 		removed := func(r *doctor.Replica) bool { return r.Clients != nil && slices.Contains(r.Clients.Removed, owner.ID) }
 		if owner.ID != m.id && !d.report.Vouch(removed) {
-			d.objectTo(m, "it has the key of client %d, and a machine runs one %s: are two hosts swapped? If not: bfsd gateway remove %[1]d", owner.ID, m.role)
+			d.objectTo(m, "it has the key of client %d, and a machine runs one %s: are two hosts swapped? If not, stop bfsd-%[2]s there, and move /etc/bfsd/%[2]s away", owner.ID, m.role)
 		}
 	}
 	for _, other := range d.members[:slices.Index(d.members, m)] {
@@ -144,6 +147,7 @@ func (d *deployment) checkNeighbour(m *member) {
 // checkKey makes sure that the host will have the member's key, and that no other process uses it.
 func (d *deployment) checkKey(m *member) {
 	installed := m.host.key != nil && m.host.key.Public == m.key
+	m.ranWithKey = installed && m.runs()
 	withItsData := m.votes() && d.file.Epoch.Number > 0 && slices.Contains(m.host.said["replica"], m.name)
 	if m.secrets["key"] == nil && !installed && !withItsData {
 		replace := "bfsd key replace --member " + terminal.Quote(m.name)
@@ -184,6 +188,9 @@ func (d *deployment) checkAddress(m *member) {
 var unitPorts = map[string]string{roleGateway: ":12049", roleMirror: ":12090"}
 
 func (d *deployment) checkPorts(m *member) {
+	if m.votes() && int(m.id) < len(d.report.Replicas) && strings.Contains(d.report.Replicas[m.id].PeerError, "timeout") {
+		d.sayf(m, "warning: a firewall seems to hide %s from this machine: see docs/guide.md#ports", m.replica.Peer)
+	}
 	for _, address := range []string{m.replica.Peer, m.replica.NFS, m.replica.Status, unitPorts[m.role]} {
 		_, name, _ := net.SplitHostPort(address) // "" has no port
 		port, _ := strconv.Atoi(name)
@@ -207,12 +214,13 @@ func (d *deployment) checkSpace(m *member) {
 		program = uint64(len(m.program.data))
 	}
 	if d.needsGenesis(m) {
-		info, err := os.Stat(d.genesisPath())
-		if err != nil {
-			d.objectTo(m, "it needs the imported files: %v; repeat bfsd import, or first start the other replicas", err)
-			return
+		genesis = d.genesis
+		if genesis == 0 {
+			d.objectTo(m, "it needs the imported files, but %s is missing: repeat bfsd import, or first start the other replicas", d.genesisPath())
 		}
-		genesis = uint64(info.Size())
+	}
+	if m.host.has("read-only") {
+		d.objectTo(m, "its /etc/bfsd is read-only: repair that disk")
 	}
 	if m.role != roleGateway && d.file.Durability != config.Memory {
 		store = storeSpare + genesis

@@ -14,7 +14,7 @@ func besideAReplica(m *member) *deployment {
 	theirs := *file
 	m.host = facts{file: &theirs, said: map[string][]string{"replica": {"replica-0"}, "program": {"installed"}}}
 	report := doctor.Report{Replicas: []doctor.Replica{{Up: true}}}
-	return &deployment{file: file, cluster: file, members: []*member{m}, report: report}
+	return &deployment{file: file, members: []*member{m}, report: report}
 }
 
 func TestANewcomerDoesNotOverwriteTheKeyOfARunningReplica(t *testing.T) {
@@ -69,7 +69,7 @@ func TestANewGatewayDoesNotChangeAReplicasPermanentSettings(t *testing.T) {
 	d := besideAReplica(m)
 	d.Overwrite = true
 	d.file.Rules++
-	d.checkFile(m)
+	d.checkFiles()
 	if d.problems == nil {
 		t.Error("the replica would not start again")
 	}

@@ -29,7 +29,7 @@ type facts struct {
 }
 
 // look updates the facts of a member's host.
-func (d *deployment) look(m *member) error {
+func (d *machines) look(m *member) error {
 	f := facts{said: map[string][]string{}, asked: time.Now()}
 	answer, err := d.step(m, "look", hostOf(m.replica.Peer))
 	if err != nil {

@@ -15,12 +15,14 @@ import (
 type notes struct {
 	User    string           `json:"user,omitempty"`
 	Members map[string]*note `json:"members"`
+	// Last is the digest of the last run's cluster.toml, which a script may have copied to further hosts.
+	Last string `json:"last,omitempty"`
 }
 
 type note struct {
 	Host string `json:"host,omitempty"` // as the user has named it
-	// Files has the digests of the cluster.toml that the last run found there, and of the one that it
-	// meant to install.
+	// Files has the digest of the cluster.toml that the last run meant to install and, until that has
+	// succeeded, of the one that it found there.
 	Files []string `json:"files,omitempty"`
 }
 
@@ -51,10 +53,10 @@ func (n *notes) of(member string) *note {
 	return n.Members[member]
 }
 
-func (n *notes) save(dir string) error {
-	data, err := json.MarshalIndent(n, "", "  ")
+func (d *machines) saveNotes() error {
+	data, err := json.MarshalIndent(d.notes, "", "  ")
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(notesPath(dir), append(data, '\n'), 0o644)
+	return atomicfile.Replace(notesPath(d.dir), append(data, '\n'), 0o644)
 }

@@ -9,21 +9,27 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"bfsd/deploy"
 	"bfsd/replica/config"
 )
 
-// shipped returns install and, unless the host has them from the package, the units.
-func shipped(m *member) map[string][]byte {
+var embedded = sync.OnceValue(func() map[string][]byte {
 	files := map[string][]byte{}
 	names, _ := fs.Glob(deploy.Files, "*") // embedded files can always be read
 	for _, name := range names {
-		if name == "install" || !m.host.has("packaged") {
-			files[name], _ = deploy.Files.ReadFile(name)
-		}
+		files[name], _ = deploy.Files.ReadFile(name)
 	}
 	return files
+})
+
+// shipped returns install and, unless the host has them from the package, the units.
+func shipped(m *member) map[string][]byte {
+	if m.host.has("packaged") {
+		return map[string][]byte{"install": embedded()["install"]}
+	}
+	return maps.Clone(embedded())
 }
 
 // stamp identifies the files with which a service is to start. The host keeps it for each member,
@@ -53,8 +59,8 @@ func (d *deployment) differences(m *member) (found []string) {
 		note(m.host.get(name) != digest(m.secrets[name]), name)
 	}
 	note(m.role == roleGateway && !m.host.has("mounted"), "mount")
-	settled := m.runs() && m.host.has("enabled") && m.host.get("stamp") == d.stamp(m)
-	note(found == nil && !settled, "service")
+	starts := m.runs() && m.host.has("enabled")
+	note(found == nil && (!starts || m.host.get("stamp") != d.stamp(m)), "service")
 	return found
 }
 
@@ -78,11 +84,11 @@ func (d *deployment) needsGenesis(m *member) bool {
 const unpack = `umask 077; rm -rf "$1" && mkdir -p "$1" && tar -xmf - -C "$1" && test -e "$1/whole" || { rm -rf "$1"; exit 1; }`
 
 // send copies a member's files to its host, where they wait for the step start.
-func (d *deployment) send(m *member) error {
+func (d *machines) send(m *member) error {
 	archive, writer := io.Pipe()
 	defer archive.Close()
 	go func() { writer.CloseWithError(d.pack(m, tar.NewWriter(writer))) }()
-	_, err := ssh(d.ctx, m.login, archive, "sh", "-c", unpack, "sh", "/root/.bfsd-deploy/"+m.installedAs())
+	_, err := ssh(d.ctx, m.login, d.Timeout+stepSlack, archive, "sh", "-c", unpack, "sh", "/root/.bfsd-deploy/"+m.installedAs())
 	return err
 }
 

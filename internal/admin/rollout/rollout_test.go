@@ -53,8 +53,8 @@ func TestAHostsAnswerIsBoundedText(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	answer := func(host, script string) error {
-		kit.Write(t, filepath.Join(dir, "ssh"), "#!/bin/sh\n"+script, 0o755)
-		_, err := ssh(t.Context(), host, nil, "true")
+		kit.Write(t, filepath.Join(dir, "ssh"), "#!/bin/sh\n[ $1 = -T ] || exit\n"+script, 0o755)
+		_, err := ssh(t.Context(), host, stepSlack, strings.NewReader(""), "true")
 		return err
 	}
 	if err := answer("a", "exec cat /dev/zero"); !errors.Is(err, errTooMuch) {

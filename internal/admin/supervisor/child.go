@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/sizing"
+	"bfsd/internal/server/profiles"
 	"bfsd/replica/auth/atomicfile"
 )
 
@@ -86,11 +87,7 @@ func (c *clusterProcess) isReplica() bool { return strings.HasPrefix(c.Name, "re
 
 // commandLine starts the process again from a shell, with the same arguments.
 func (c *clusterProcess) commandLine() string {
-	words := []string{terminal.OwnName()}
-	for _, arg := range c.Cmd.Args[1:] {
-		words = append(words, terminal.Quote(arg))
-	}
-	return strings.Join(words, " ")
+	return terminal.OwnName() + " " + terminal.QuoteAll(c.Cmd.Args[1:]...)
 }
 
 // stopProcesses stops all processes at the same time, and kills those still running after the grace
@@ -118,7 +115,7 @@ func (c *clusterProcess) removePid() {
 // lifeline is the reading end of a pipe whose writing end this process holds open.
 func Tie(cmd *exec.Cmd, lifeline *os.File, env []string) {
 	cmd.ExtraFiles = []*os.File{lifeline}
-	cmd.Env = slices.Concat(env, []string{lifelineEnv + "=1"})
+	cmd.Env = slices.Concat(env, []string{lifelineEnv + "=1", profiles.ForChildren()})
 	// A process group of its own: Ctrl-C reaches the parent alone, which then stops its children in
 	// order.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/server"
@@ -30,6 +31,15 @@ func loadingPhases(ctx context.Context, cluster *config.Cluster) string {
 	return strings.Join(phases, "; ")
 }
 
+// lostStores returns lines of advice if replicas wait because they lack their stores; otherwise "".
+func lostStores(ctx context.Context, cluster *config.Cluster) string {
+	advice := doctor.Ask(ctx, cluster, 5*time.Second).StrandedAdvice(cluster)
+	if advice == "" {
+		return ""
+	}
+	return "\n" + advice + "\nTo begin empty instead, end this command, and run it with another --dir."
+}
+
 // frontEndGrace is how long replicas may take to serve NFS after the group has answered its first
 // call. One that takes longer is down, or loads much.
 const frontEndGrace = 10 * time.Second
@@ -43,10 +53,7 @@ func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*cl
 	for _, process := range replicas {
 		r := cluster.Replicas[process.home.ID]
 		for r.NFS != "" && process.Running() == nil {
-			var dialer net.Dialer
-			conn, err := dialer.DialContext(ctx, "tcp", r.NFS)
-			if err == nil {
-				conn.Close()
+			if resolve.Probe(ctx, r.NFS, frontEndGrace) == nil {
 				break
 			}
 			select {
@@ -103,11 +110,11 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 		case <-ctx.Done():
 			return errors.New("starting the cluster: stopped before it was ready")
 		case <-silent:
-			fmt.Fprintf(stderr, "bfsd up: the cluster has not answered yet (%v); waiting for it\n", lastErr)
+			fmt.Fprintf(stderr, "bfsd up: the cluster has not answered yet (%v); waiting for it%s\n", lastErr, lostStores(ctx, cluster))
 		case <-over:
 			before := loading
 			if loading = loadingPhases(ctx, cluster); loading == before {
-				return fmt.Errorf("starting the cluster: no answer within %v (%w); the processes' logs are beside their data", timeout, lastErr)
+				return fmt.Errorf("starting the cluster: no answer within %v (%w); the processes' logs are beside their data%s", timeout, lastErr, lostStores(ctx, cluster))
 			}
 			if loading != "" {
 				fmt.Fprintf(stderr, "bfsd up: the cluster is still loading its files: %s\n", loading)

@@ -26,8 +26,13 @@ const (
 func Headroom() (release func()) {
 	AllowGarbage(garbagePercent)
 	followHeap(garbagePercent)
-	b := make([]byte, HeapHeadroom)
-	return func() { runtime.KeepAlive(b) }
+	// Go clears a whole allocation if any of its pages was in use before.
+	const piece = 1 << 20
+	pieces := make([][]byte, HeapHeadroom/piece)
+	for i := range pieces {
+		pieces[i] = make([]byte, piece)
+	}
+	return func() { runtime.KeepAlive(pieces) }
 }
 
 // AllowGarbage sets how much garbage may pile up, in percent of what is in use, unless the user has

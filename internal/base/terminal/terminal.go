@@ -31,6 +31,15 @@ func Quote(arg string) string {
 	return "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
 }
 
+// QuoteAll quotes each argument, and joins them with spaces.
+func QuoteAll(args ...string) string {
+	words := make([]string, len(args))
+	for i, arg := range args {
+		words[i] = Quote(arg)
+	}
+	return strings.Join(words, " ")
+}
+
 // Printable replaces everything but printable ASCII in text that a faulty replica may have written: a terminal could
 // obey it.
 func Printable(text string) string {

@@ -78,10 +78,8 @@ func (s started) command(args ...string) string {
 	if s.owner != 0 && os.Geteuid() == 0 {
 		words = []string{"runuser", "-u", terminal.Quote(userName(s.owner)), "--"}
 	}
-	words = append(words, "bfsd")
-	for _, arg := range append(args, s.Flags...) {
-		words = append(words, terminal.Quote(arg))
-	}
+	args = append(args, s.Flags...)
+	words = append(words, "bfsd", terminal.QuoteAll(args...))
 	return strings.Join(words, " ")
 }
 

@@ -66,8 +66,7 @@ func (c *conversion) note(e *etcEntry, format string, args ...any) {
 func (c *conversion) noteOuterClients(inner, all []etcEntry) {
 	dir := inner[0].path
 	for _, outer := range all {
-		isAbove := outer.path != dir && strings.HasPrefix(dir, strings.TrimSuffix(outer.path, "/")+"/")
-		if !isAbove {
+		if !isInside(dir, outer.path) {
 			continue
 		}
 		keepsRights := func(e etcEntry) bool { return e.client == outer.client && givesNoMore(outer.rights(), e.rights()) }

@@ -11,7 +11,9 @@ func TestAHostThatResolvesToLoopbackStillLimitsItsNetwork(t *testing.T) {
 	policy, notes, err := Convert("/home desk(ro) 10.0.0.0/24(rw,no_root_squash)", func(string) ([]net.IPAddr, error) {
 		return []net.IPAddr{{IP: net.IPv4(127, 0, 1, 1)}}, nil
 	})
-	if err == nil && !policy.Exports[0].ReadOnly {
+	if err != nil {
+		t.Error(err)
+	} else if !policy.Exports[0].ReadOnly {
 		t.Errorf("desk may now write as root: %+v\n%s", policy.Exports, strings.Join(notes, "\n"))
 	}
 }

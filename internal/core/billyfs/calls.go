@@ -23,10 +23,14 @@ func Call[R fsop.Result](c Caller, args fsop.Args) (result R, err error) {
 	if err != nil {
 		return result, err
 	}
-	if err, known := errnos[r.Code()]; known {
-		return r.(R), err
+	return r.(R), errno(r.Code())
+}
+
+func errno(s fsop.Status) error {
+	if err, known := errnos[s]; known {
+		return err
 	}
-	return r.(R), syscall.EIO
+	return syscall.EIO
 }
 
 var errnos = map[fsop.Status]error{
@@ -94,17 +98,23 @@ func (c Caller) ReadAt(h fsop.Handle, p []byte, offset int64) (n int, err error)
 }
 
 // WriteAt writes in operations of at most fsop.IOMax bytes. Each is atomic, the whole is not. after
-// has the attributes after the last one, if all have succeeded.
+// has the attributes after the last one, if all have succeeded. When space ends, it writes what fits.
 func (c Caller) WriteAt(h fsop.Handle, p []byte, offset int64) (n int, after *fsop.Attr, err error) {
 	if int64(len(p)) > math.MaxInt64-offset {
 		return 0, nil, syscall.EFBIG
 	}
 	for data := range slices.Chunk(p, fsop.IOMax) {
-		r, err := Call[*fsop.WriteResult](c, &fsop.Write{Object: h, Offset: uint64(offset) + uint64(n), Data: data})
+		r, cut, err := fsop.WriteWhatFits(&fsop.Write{Object: h, Offset: uint64(offset) + uint64(n), Data: data}, c)
 		if err != nil {
 			return n, nil, err
 		}
-		n, after = n+len(data), r.Wcc.After
+		if r.Status != fsop.OK {
+			return n, nil, errno(r.Status)
+		}
+		n, after = n+int(r.Count), r.Wcc.After
+		if cut != fsop.OK {
+			return n, nil, errno(cut)
+		}
 	}
 	return n, after, nil
 }

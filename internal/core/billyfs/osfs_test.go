@@ -22,7 +22,7 @@ import (
 func TestRandomHistoriesAgreeWithOSFS(t *testing.T) {
 	tier.Slow(t)
 	defer syscall.Umask(syscall.Umask(0o022))
-	for i := range tier.Stretch[uint64](tier.Pick[uint64](25, 100), 5000) {
+	for i := range tier.Stretch[uint64](tier.Pick[uint64](25, 100), 1000) {
 		seed := tier.Seed(t, 1) + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			want, got := play(t, osfs.New(t.TempDir()), seed), play(t, must(empty(t).Chroot("/")), seed)

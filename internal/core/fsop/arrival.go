@@ -26,6 +26,9 @@ type Arrival struct {
 	// lock on the file.
 	Fenced bool
 	Owner  uint32
+
+	// Pipeline may be nil. Rules before RulesSpace refuse an operation that has one.
+	Pipeline *Pipeline
 }
 
 // Conn names a connection: random bytes, which the front end chooses and keeps from clients, then
@@ -57,6 +60,7 @@ func AppendArrival(b []byte, a *Arrival) []byte {
 	if a == nil {
 		return b
 	}
+	b = a.Pipeline.appendTo(b)
 	mark := byte(arrivalMark)
 	if a.Client.Name != "" {
 		mark = ClientMark
@@ -72,24 +76,72 @@ func AppendArrival(b []byte, a *Arrival) []byte {
 
 // CutArrival splits an operation from its arrival, nil if it has none.
 func CutArrival(op []byte) (a *Arrival, rest []byte) {
-	if len(op) < arrivalLen || op[0] != arrivalMark && op[0] != ClientMark {
+	call, rest := splitArrival(op)
+	if call == nil {
 		return nil, op
 	}
-	a = &Arrival{Seen: binary.BigEndian.Uint64(op[1:]), First: binary.BigEndian.Uint32(op[25:]), Past: op[29] != 0}
-	copy(a.Conn[:], op[9:])
-	if rest = op[arrivalLen:]; op[0] == arrivalMark {
-		return a, rest
-	}
-	if len(rest) < 5 {
-		return nil, op
-	}
-	var via, name bool
-	a.Fenced, a.Owner = rest[0] != 0, binary.BigEndian.Uint32(rest[1:])
-	a.Client.Via, rest, via = CutShort(rest[5:])
-	if a.Client.Name, rest, name = CutShort(rest); !via || !name || a.Client.Name == "" {
-		return nil, op
+	a = decodeCall(call)
+	if op[0] == pipelineMark {
+		a.Pipeline = &Pipeline{Earlier: make([]Range, op[1])}
+		cutPipeline(op, a.Pipeline.Earlier)
 	}
 	return a, rest
+}
+
+// splitArrival checks an arrival, and returns its part after the pipeline; nil and op if there is
+// none. It allocates nothing, because replicas look behind each arrival several times.
+func splitArrival(op []byte) (call, rest []byte) {
+	call, rest = cutCall(cutPipeline(op, nil))
+	if call == nil {
+		return nil, op
+	}
+	// Only writes and the probe have a pipeline, so EncodedWork judges other kinds as earlier releases do.
+	if kind, _ := peekBareKind(rest); op[0] == pipelineMark && kind != KindWrite && kind != KindGetAttr {
+		return nil, op
+	}
+	return call, rest
+}
+
+// ArrivalInForce reports whether a feature level knows the form of an arrival.
+func ArrivalInForce(rules Rules, a *Arrival) bool {
+	switch {
+	case a.Pipeline != nil:
+		return rules >= RulesSpace
+	case a.Client.Name != "":
+		return rules >= RulesFences
+	}
+	return rules >= RulesData
+}
+
+// clientAt is where the client's two names begin in a call with ClientMark.
+const clientAt = arrivalLen + 5
+
+// cutCall is splitArrival without the pipeline.
+func cutCall(op []byte) (call, rest []byte) {
+	if len(op) >= arrivalLen && op[0] == arrivalMark {
+		return op[:arrivalLen], op[arrivalLen:]
+	}
+	if len(op) < clientAt || op[0] != ClientMark {
+		return nil, op
+	}
+	_, rest, _ = cutShortBytes(op[clientAt:])
+	name, rest, _ := cutShortBytes(rest)
+	if len(name) == 0 {
+		return nil, op
+	}
+	return op[:len(op)-len(rest)], rest
+}
+
+// decodeCall takes a result of cutCall.
+func decodeCall(b []byte) *Arrival {
+	a := &Arrival{Seen: binary.BigEndian.Uint64(b[1:]), First: binary.BigEndian.Uint32(b[25:]), Past: b[29] != 0}
+	copy(a.Conn[:], b[9:])
+	if b[0] == ClientMark {
+		a.Fenced, a.Owner = b[arrivalLen] != 0, binary.BigEndian.Uint32(b[arrivalLen+1:])
+		a.Client.Via, b, _ = CutShort(b[clientAt:])
+		a.Client.Name, _, _ = CutShort(b)
+	}
+	return a
 }
 
 // CutAnswer splits a result from its answer, nil if it has none because the rules in force know no
@@ -114,11 +166,16 @@ func AppendShort(b []byte, s string) []byte { return append(append(b, byte(len(s
 
 // CutShort splits a string that AppendShort appended from b.
 func CutShort(b []byte) (s string, rest []byte, ok bool) {
+	text, rest, ok := cutShortBytes(b)
+	return string(text), rest, ok
+}
+
+func cutShortBytes(b []byte) (text, rest []byte, ok bool) {
 	if len(b) == 0 || len(b)-1 < int(b[0]) {
-		return "", nil, false
+		return nil, nil, false
 	}
 	n := 1 + int(b[0])
-	return string(b[1:n]), b[n:], true
+	return b[1:n], b[n:], true
 }
 
 // WithAnswer is the inverse of CutAnswer.

@@ -58,9 +58,10 @@ func AppendOp(dst []byte, op *Op) []byte {
 		dst, head.Cred.GIDs = appendGroups(dst, op.Cred.GIDs), op.Cred.Claimed
 	}
 	if r := rightsOf(op.Args); r != nil {
-		return AppendValue(AppendValue(AppendEnvelope(append(dst, arrayOf3), &head), r), op.Args)
+		dst = appendRights(AppendEnvelope(append(dst, arrayOf3), &head), *r)
+	} else {
+		dst = AppendEnvelope(append(dst, arrayOf2), &head)
 	}
-	dst = AppendEnvelope(append(dst, arrayOf2), &head)
 	if b, ok := appendHotOp(dst, op.Args); ok {
 		return b
 	}
@@ -99,21 +100,22 @@ func DecodeOp(b []byte) (*Op, error) {
 	var env envelope
 	c := newCursor(b[1:])
 	if !c.envelope(&env) {
-		env = envelope{}
-		rest, err := decodeValue(b[1:], &env)
+		unusual := new(envelope) // reflection would move env to the heap for every operation
+		rest, err := decodeValue(b[1:], unusual)
 		if err != nil {
 			return nil, refuse(EBADOP, "decode envelope: %v", err)
 		}
-		c = newCursor(rest)
+		env, c = *unusual, newCursor(rest)
 	}
 	args, rest := NewArgs(env.Kind), c.Rest()
 	if args == nil {
 		return nil, refuse(EBADOP, "unknown kind %d", env.Kind)
 	}
 	var err error
-	if b[0] == arrayOf3 {
+	if b[0] == arrayOf3 && !c.hotOpWithUmask(args) {
+		args = NewArgs(env.Kind)
 		err = decodeWithRights(rest, args)
-	} else if !c.hotOp(args) {
+	} else if b[0] == arrayOf2 && !c.hotOp(args) {
 		args = NewArgs(env.Kind)
 		err = DecodeAll(rest, args)
 	}
@@ -152,8 +154,10 @@ func DecodeAll(b []byte, v any) error {
 }
 
 // EncodeResult returns the canonical encoding of r.
-func EncodeResult(r Result) []byte {
-	b := make([]byte, 0, 192+Bulk(r))
+func EncodeResult(r Result) []byte { return AppendResult(make([]byte, 0, 192+Bulk(r)), r) }
+
+// AppendResult appends the canonical encoding of r.
+func AppendResult(b []byte, r Result) []byte {
 	if hot, ok := appendHotResult(b, r); ok {
 		return hot
 	}

@@ -49,6 +49,28 @@ func (c *cursor) attrInto(a *Attr) {
 	}
 }
 
+// setAttrsInto leaves the rights alone, which are encoded apart.
+func (c *cursor) setAttrsInto(s *SetAttrs) {
+	c.FixArray(6)
+	s.Mode = optional[uint32](c)
+	s.UID = optional[uint32](c)
+	s.GID = optional[uint32](c)
+	s.Size = optional[uint64](c)
+	s.Atime, s.Mtime = c.setTime(), c.setTime()
+}
+
+func optional[N uint32 | uint64](c *cursor) *N {
+	if c.SkipNil() {
+		return nil
+	}
+	return new(N(c.UintUpTo(uint64(^N(0)))))
+}
+
+func (c *cursor) setTime() SetTime {
+	c.FixArray(2)
+	return SetTime{How: TimeHow(c.UintUpTo(math.MaxUint8)), Time: Time(c.Int64())}
+}
+
 func (c *cursor) wcc() Wcc {
 	var w Wcc
 	c.FixArray(2)

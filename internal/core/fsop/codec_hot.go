@@ -26,6 +26,21 @@ func appendHotOp(b []byte, args Args) ([]byte, bool) {
 	case *Write:
 		b = msgpack.AppendUint(appendHandle(append(b, 0x93), a.Object), a.Offset)
 		return msgpack.AppendRaw(b, a.Data), true
+	case *SetAttr:
+		b = appendSetAttrs(appendHandle(append(b, 0x93), a.Object), &a.Set)
+		if a.Guard == nil {
+			return append(b, msgpack.Nil), true
+		}
+		return msgpack.AppendInt(b, int64(*a.Guard)), true
+	case *Create:
+		b = msgpack.AppendStr(appendHandle(append(b, 0x95), a.Dir), a.Name)
+		b = appendSetAttrs(msgpack.AppendUint(b, uint64(a.How)), &a.Set)
+		return msgpack.AppendUint(b, a.Verf), true
+	case *Mkdir:
+		b = msgpack.AppendStr(appendHandle(append(b, 0x93), a.Dir), a.Name)
+		return appendSetAttrs(b, &a.Set), true
+	case *Remove:
+		return msgpack.AppendStr(appendHandle(append(b, 0x92), a.Dir), a.Name), true
 	}
 	return b, false
 }
@@ -48,6 +63,26 @@ func (c *cursor) hotOp(args Args) bool {
 	case *Write:
 		c.FixArray(3)
 		a.Object, a.Offset, a.Data = c.handle(), c.Uint64(), c.data()
+	case *SetAttr:
+		c.FixArray(3)
+		a.Object = c.handle()
+		c.setAttrsInto(&a.Set)
+		if !c.SkipNil() {
+			a.Guard = new(Time(c.Int64()))
+		}
+	case *Create:
+		c.FixArray(5)
+		a.Dir, a.Name = c.handle(), c.str()
+		a.How = CreateHow(c.UintUpTo(math.MaxUint8))
+		c.setAttrsInto(&a.Set)
+		a.Verf = c.Uint64()
+	case *Mkdir:
+		c.FixArray(3)
+		a.Dir, a.Name = c.handle(), c.str()
+		c.setAttrsInto(&a.Set)
+	case *Remove:
+		c.FixArray(2)
+		a.Dir, a.Name = c.handle(), c.str()
 	default:
 		return false
 	}
@@ -108,6 +143,10 @@ func appendHotResult(b []byte, r Result) ([]byte, bool) {
 	case *CreateResult:
 		b = appendHandle(msgpack.AppendUint(append(b, 0x94), uint64(r.Status)), r.Object)
 		return appendWcc(appendAttr(b, r.Attr), &r.Dir), true
+	case *SetAttrResult:
+		return appendWcc(msgpack.AppendUint(append(b, 0x92), uint64(r.Status)), &r.Wcc), true
+	case *RemoveResult:
+		return appendWcc(msgpack.AppendUint(append(b, 0x92), uint64(r.Status)), &r.Dir), true
 	case *ReadDirResult:
 		return appendReadDir(b, r), true
 	}
@@ -156,6 +195,12 @@ func (c *cursor) hotResult(res Result) bool {
 	case *CreateResult:
 		c.FixArray(4)
 		r.Status, r.Object, r.Attr, r.Dir = c.status(), c.handle(), c.attr(), c.wcc()
+	case *SetAttrResult:
+		c.FixArray(2)
+		r.Status, r.Wcc = c.status(), c.wcc()
+	case *RemoveResult:
+		c.FixArray(2)
+		r.Status, r.Dir = c.status(), c.wcc()
 	case *ReadDirResult:
 		c.FixArray(5)
 		r.Status, r.Dir, r.Verf, r.EOF, r.Entries = c.status(), c.attr(), c.Uint64(), c.Bool(), c.entries()
@@ -181,6 +226,25 @@ func appendAttr(b []byte, a *Attr) []byte {
 		b = msgpack.AppendUint(b, u)
 	}
 	return msgpack.AppendInt(msgpack.AppendInt(msgpack.AppendInt(b, int64(a.Atime)), int64(a.Mtime)), int64(a.Ctime))
+}
+
+func appendSetAttrs(b []byte, s *SetAttrs) []byte {
+	b = appendOptional(append(b, 0x96), s.Mode)
+	b = appendOptional(b, s.UID)
+	b = appendOptional(b, s.GID)
+	b = appendOptional(b, s.Size)
+	return appendSetTime(appendSetTime(b, s.Atime), s.Mtime)
+}
+
+func appendOptional[N uint32 | uint64](b []byte, n *N) []byte {
+	if n == nil {
+		return append(b, msgpack.Nil)
+	}
+	return msgpack.AppendUint(b, uint64(*n))
+}
+
+func appendSetTime(b []byte, t SetTime) []byte {
+	return msgpack.AppendInt(msgpack.AppendUint(append(b, 0x92), uint64(t.How)), int64(t.Time))
 }
 
 func appendWcc(b []byte, w *Wcc) []byte {

@@ -1,6 +1,10 @@
 package fsop
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"bfsd/internal/base/msgpack"
+)
 
 // From RulesACL on an encoded operation may have two more parts. Earlier releases must refuse them,
 // and would skip new fields of a struct. So each changes the first byte:
@@ -68,6 +72,27 @@ func rightsOf(args Args) *rights {
 		return nil
 	}
 	return &rights{s.Umask, s.ACL, s.DefaultACL}
+}
+
+func appendRights(b []byte, r rights) []byte {
+	if r.ACL != nil || r.DefaultACL != nil {
+		return AppendValue(b, new(r))
+	}
+	b = msgpack.AppendUint(append(b, arrayOf3), uint64(r.Umask))
+	return append(b, msgpack.Nil, msgpack.Nil)
+}
+
+// hotOpWithUmask is hotOp after rights without lists, which NFS 4.2 sends with each new file.
+func (c *cursor) hotOpWithUmask(args Args) bool {
+	c.FixArray(3)
+	umask := c.Uint32()
+	noACL, noDefaultACL := c.SkipNil(), c.SkipNil()
+	s := attrsOf(args)
+	if s == nil || umask == 0 || !noACL || !noDefaultACL {
+		return false
+	}
+	s.Umask = umask
+	return c.hotOp(args)
 }
 
 // decodeWithRights decodes rights, and the arguments that follow them. Empty rights are an error,

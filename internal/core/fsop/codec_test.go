@@ -72,7 +72,7 @@ func sampleOps() []*Op {
 		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}},
 		&Fill{h, true, 4096, "name", true},
 		&SetHistory{AppendValue(nil, &HistoryOrder{3, HistorySettings{true, 1 << 20, 30}}), []byte("signature")}, &GetHistory{}, &ReadHistory{1, 2, 3, 4},
-		&ListMany{[]Cursor{{Ino: 2, Slot: 3}}}, &ListLocks{[2]uint64{1, 2}})
+		&ListMany{[]Cursor{{Ino: 2, Slot: 3}}}, &ListLocks{[2]uint64{1, 2}}, &SumUsage{2})
 	ops := make([]*Op, 0, len(all))
 	for _, a := range all {
 		ops = append(ops, &Op{Cred: Cred{UID: 1000, GID: 100, GIDs: []uint32{4, 24, 100000}}, Machine: "192.0.2.1", Caller: 0xbee, XID: 0xcafe, Args: a})
@@ -170,6 +170,7 @@ func sampleResults() map[Kind]Result {
 	samples[KindGetHistory] = &GetHistoryResult{Head{}, HistoryHead{1, HistorySettings{true, 2, 3}, "operator", 4, 5, 6, 7, 8}, 9, 10, 11, []HistorySource{{100, "desk", true, 1, 2}}}
 	samples[KindReadHistory] = &ReadHistoryResult{Head{}, []HistoryChunk{{100, string(record.Append(nil))}}, true, 100, 1}
 	samples[KindListMany] = &ListManyResult{Lists: []ListNamesResult{*samples[KindListNames].(*ListNamesResult)}}
+	samples[KindSumUsage] = &SumUsageResult{Head{}, []UsageSum{{UsageKey{2, 1000}, Usage{3, 4096, 192}}}, []UsageDir{{2, 1, "monday"}}, 4, 5, true}
 	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
 	return samples
@@ -372,7 +373,7 @@ func TestEncodingMatchesGoMsgpack(t *testing.T) {
 		randomize(rnd, reflect.ValueOf(op.Args).Elem())
 		if s, lists := attrsOf(op.Args), []*ACL{nil, new(ACL), new(sampleACL)}; s != nil {
 			if s.ACL, s.DefaultACL = lists[rnd.IntN(3)], lists[rnd.IntN(3)]; rnd.IntN(3) > 0 {
-				s.Umask, s.ACL, s.DefaultACL = 0, nil, nil // only then the hand-written code runs
+				s.Umask, s.ACL, s.DefaultACL = 0, nil, nil // the usual case
 			}
 		}
 		checkOpEncoding(t, op)

@@ -58,13 +58,28 @@ func (r *Record) Append(b []byte) []byte {
 
 // Cut decodes the first record of a chunk, and takes it off. It reports whether there is one.
 func (r *Record) Cut(chunk *string) bool {
+	texts, rest, ok := CutRecord(r, *chunk)
+	if !ok {
+		return false
+	}
+	r.Machine = texts.Machine
+	r.Name, r.ToName = texts.Name, texts.ToName
+	*chunk = rest
+	return true
+}
+
+// RecordTexts are the strings of a Record, as parts of its chunk.
+type RecordTexts[S string | []byte] struct{ Machine, Name, ToName S }
+
+// CutRecord is Cut that leaves the strings out of r, so that a stored chunk needs no copy.
+func CutRecord[S string | []byte](r *Record, s S) (texts RecordTexts[S], rest S, ok bool) {
 	var n [10]uint64
-	s, at := *chunk, 0
+	at := 0
 	for i := range n {
 		var value uint64
 		for shift, b := 0, byte(0x80); b > 0x7f; shift += 7 {
 			if at >= len(s) {
-				return false
+				return texts, rest, false
 			}
 			b = s[at]
 			value |= uint64(b&0x7f) << (shift & 63)
@@ -76,9 +91,7 @@ func (r *Record) Cut(chunk *string) bool {
 	*r = Record{Number: n[0], Time: Time(n[0] - n[1]), Change: Change(n[2] >> 3), Type: FileType(n[2] & 7), UID: uint32(n[3]), Ino: n[4], Dir: n[5], ToDir: n[6]}
 	name, to, end := n[7], n[7]+n[8], n[7]+n[8]+n[9]
 	if max(n[7], n[8], n[9], end) > uint64(len(s)) || r.Change > Commanded {
-		return false
+		return texts, rest, false
 	}
-	r.Machine, r.Name, r.ToName = s[:name], s[name:to], s[to:end]
-	*chunk = s[end:]
-	return true
+	return RecordTexts[S]{s[:name], s[name:to], s[to:end]}, s[end:], true
 }

@@ -80,6 +80,7 @@ const (
 	KindReadHistory
 	KindListMany
 	KindListLocks
+	KindSumUsage
 	KindEnd
 )
 

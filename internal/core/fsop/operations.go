@@ -162,4 +162,5 @@ var operations = [KindEnd]operation{
 	KindListLocks:   from(RulesHistory, describe[ListLocks, ListLocksResult]("ListLocks", changesNothing, nil, nil)),
 	KindListMany: from(RulesHistory, describe[ListMany, ListManyResult]("ListMany", changesNothing, nil,
 		func(a *ListMany) *OpError { return atMost(ListManyMax, EBADOP, "%d listings", len(a.Lists)) })),
+	KindSumUsage: from(RulesSpace, describe[SumUsage, SumUsageResult]("SumUsage", changesNothing, nil, nil)),
 }

@@ -10,8 +10,13 @@ func Renews(b []byte) bool {
 // peekKind returns the kind of an ordered operation without decoding it. That is its third byte,
 // unless a faulty client has chosen another encoding.
 func peekKind(b []byte) (kind Kind, ok bool) {
+	_, b = splitArrival(b)
+	return peekBareKind(b)
+}
+
+// peekBareKind is peekKind after the arrival.
+func peekBareKind(b []byte) (kind Kind, ok bool) {
 	const arrayOf5 = 0x95
-	_, b = CutArrival(b)
 	_, b = CutGroups(b)
 	if len(b) < 3 || b[1] != arrayOf5 || Kind(b[2]) >= KindEnd {
 		return 0, false

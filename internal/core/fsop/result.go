@@ -60,7 +60,8 @@ type ReadResult struct {
 	Data []byte
 }
 
-// WriteResult answers Write.
+// WriteResult answers Write. With ENOSPC or EDQUOT nothing is written, and from feature level 8 on
+// Count says how many of the first bytes would have fitted.
 type WriteResult struct {
 	Head
 	Wcc   Wcc

@@ -18,6 +18,7 @@ var heavy = [KindEnd]Rules{
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
+	KindSumUsage: RulesSpace,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
@@ -35,7 +36,7 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
-	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks:
+	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks, *SumUsage:
 		return IOMax
 	}
 	return 0
@@ -47,7 +48,7 @@ func EncodedWork(b []byte, rules Rules) int {
 	if kind, ok := peekKind(b); ok && heavy[kind] == 0 { // replicas ask this of every request
 		return 0
 	}
-	_, b = CutArrival(b)
+	_, b = splitArrival(b)
 	op, err := DecodeOp(b)
 	if err != nil || !InForce(rules, op) || rules < heavy[op.Args.Kind()] {
 		return 0

@@ -188,6 +188,17 @@ func newInner(epoch uint64, k Key, depth int) *node {
 	return n
 }
 
+// newPinnedInner is newInner in one allocation, for a node whose children never leave memory
+// (PageCache.pins). Most nodes that a small change copies are such.
+func newPinnedInner(epoch uint64, k Key, depth int) *node {
+	both := &struct {
+		node
+		array [16]*node
+	}{node: node{kind: inner, epoch: epoch, key: k.first(depth), depth: uint8(depth)}}
+	both.kids.Store(&both.array)
+	return &both.node
+}
+
 // children returns the children of an inner node, which it reads if they are away.
 func (n *node) children() *[16]*node { return (*access)(nil).children(n) }
 

@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"sync"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/nfs"
@@ -11,11 +13,22 @@ import (
 type NFS struct {
 	calls   *prometheus.CounterVec   // by procedure and status
 	seconds *prometheus.HistogramVec // by procedure
+
+	mu     sync.Mutex
+	series map[callLabels]callSeries // the vectors would check and hash the labels for each operation
+}
+
+type callLabels struct{ procedure, status string }
+
+type callSeries struct {
+	calls   prometheus.Counter
+	seconds prometheus.Observer
 }
 
 // NewNFS returns metrics without a server.
 func NewNFS() *NFS {
 	return &NFS{
+		series: make(map[callLabels]callSeries),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "bfsd_nfs_calls_total", Help: "NFS and MOUNT calls answered, by procedure and status.",
 		}, []string{"procedure", "status"}),
@@ -27,8 +40,20 @@ func NewNFS() *NFS {
 
 // Observe is nfs.Config.Observe.
 func (m *NFS) Observe(i nfs.CallInfo) {
-	m.calls.WithLabelValues(i.Procedure, i.Status).Inc()
-	m.seconds.WithLabelValues(i.Procedure).Observe(i.Duration.Seconds())
+	s := m.seriesOf(callLabels{i.Procedure, i.Status})
+	s.calls.Inc()
+	s.seconds.Observe(i.Duration.Seconds())
+}
+
+func (m *NFS) seriesOf(l callLabels) callSeries {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s, found := m.series[l]
+	if !found {
+		s = callSeries{m.calls.WithLabelValues(l.procedure, l.status), m.seconds.WithLabelValues(l.procedure)}
+		m.series[l] = s
+	}
+	return s
 }
 
 // Register registers these metrics and the server's own counters.

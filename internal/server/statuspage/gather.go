@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/resolve"
+	"bfsd/internal/server/activity"
 	"bfsd/replica/observe"
 )
 
@@ -33,7 +34,7 @@ type gatherer struct {
 func newGatherer(cfg Config) *gatherer {
 	return &gatherer{cfg: cfg, client: &http.Client{
 		Transport: &http.Transport{
-			DialContext: dialWithin(askTimeout), MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
+			DialContext: dialWithin(askTimeout), MaxIdleConnsPerHost: 2, IdleConnTimeout: time.Minute,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return errors.New("it answers with a redirect") },
 	}}
@@ -58,6 +59,8 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	for i := range answers {
 		wg.Go(func() { answers[i].report, answers[i].err = g.fetch(ctx, i, cluster.Replicas[i].Status) })
 	}
+	var busiest *activity.Rates
+	wg.Go(func() { busiest = g.busiest(ctx, cluster) })
 	var diagnosis Diagnosis
 	if g.cfg.Diagnose != nil {
 		diagnosis = g.cfg.Diagnose(ctx, cluster, askTimeout)
@@ -66,6 +69,7 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	dropForeign(cluster, answers)
 	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, time.Now())
 	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
+	g.last.Busiest = busiest
 	addCaches(g.last.Gateways, cluster.F(), answers)
 	for i, r := range cluster.Replicas {
 		g.last.Replicas[i].Address = r.Peer

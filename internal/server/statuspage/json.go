@@ -32,6 +32,14 @@ func JSON(log *slog.Logger, get func(context.Context) (any, error)) http.Handler
 	})
 }
 
+// statusError is an answer other than 200.
+type statusError struct {
+	code int
+	text string
+}
+
+func (e statusError) Error() string { return "it answered " + e.text }
+
 // Get reads into v what JSON serves at a path of a status address. A faulty replica may serve anything, so the answer has
 // at most so many bytes.
 func Get(ctx context.Context, client *http.Client, addr, path string, most int64, v any) error {
@@ -48,7 +56,7 @@ func Get(ctx context.Context, client *http.Client, addr, path string, most int64
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return errors.New("it answered " + resp.Status)
+		return statusError{resp.StatusCode, resp.Status}
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, most+1))
 	if err != nil {
@@ -77,6 +85,11 @@ func dialWithin(timeout time.Duration) resolve.Connect {
 // machineNetwork is http.DefaultTransport with the look-ups of package resolve.
 var machineNetwork = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialWithin(30 * time.Second), IdleConnTimeout: 90 * time.Second}
 
+// machineClient uses machineNetwork, and follows no redirects.
+func machineClient() *http.Client {
+	return &http.Client{Transport: machineNetwork, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
+
 // Status gets the status that a replica serves at an address. dial is the network; nil: the
 // machine's. It follows no redirects: a faulty replica could make this machine send requests anywhere.
 // A deadline of ctx must start after the look-up of addr: see resolve.WithTimeout.
@@ -84,7 +97,7 @@ func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.St
 	if addr == "" {
 		return s, errors.New("it has no status address")
 	}
-	client := &http.Client{Transport: machineNetwork, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	client := machineClient()
 	if dial != nil {
 		client.Transport = &http.Transport{
 			DisableKeepAlives: true,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/internal/cluster/verdict"
+	"bfsd/internal/server/activity"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -30,6 +31,7 @@ type Picture struct {
 	Room      string             `json:"room"`      // how full the file system is; "" if unknown
 	Snapshots []observe.Snapshot `json:"snapshots"` // as f+1 replicas report them
 	Replicas  []Replica          `json:"replicas"`
+	Busiest   *activity.Rates    `json:"busiest"` // nil if too few replicas tell
 	Request   *Request           `json:"request"` // the messages of one request; nil if none was seen
 	Timeline  []Moment           `json:"timeline"`
 	Calls     []CallSample       `json:"calls"` // of the front end that serves the page

@@ -129,6 +129,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("the hosts", fmt.Sprintf(`[...document.querySelectorAll("#replicas .host")].filter(c => c.innerText.startsWith(%q)).length === 4`, s.Host()))
 	b.await("the gateway", fmt.Sprintf(`/^gateway\tconnected\t.+\t%s\tits own machine\t0 1 2 3/.test(document.querySelector("#gateways").innerText)`, front))
 	b.await("the gateway's cache", `/\t[1-9]\d* %\t\d+$/.test(document.querySelector("#gateways tr").innerText)`)
+	b.await("the busiest machine", `/^gateway\t[\d.]+\t[1-9]/.test(document.querySelector("#busiest").innerText)`)
 	b.await("the snapshots", `/before-upgrade.*end-of-quarter/s.test(document.querySelector("#snapshots").innerText)`)
 
 	// On a busy machine the group may have left view 0 already, and may change views again.

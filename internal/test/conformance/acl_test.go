@@ -41,7 +41,7 @@ func TestAccessControlLists(t *testing.T) {
 			mount.tier(t)
 			c := mount.machine.besideKnfsd(t, newest.guest.Address(), mount.version)
 			t.Run("corners", c.checkCorners)
-			t.Run("histories", func(t *testing.T) { c.checkHistories(t, tier.Size(t, tier.Stretch(mount.histories, 300))) })
+			t.Run("histories", func(t *testing.T) { c.checkHistories(t, tier.Size(t, tier.Stretch(1, 4)*mount.histories)) })
 			t.Run("copies", func(t *testing.T) {
 				mount.copies(t)
 				c.checkCopies(t)

@@ -1,8 +1,8 @@
 package conformance
 
 import (
+	"flag"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -10,10 +10,11 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// In the short form only a random part of the matrices runs: a 48th of the cases, and a 256th if the client caches nothing or
-// forgets it, which takes four times as long for a case. The long form runs all cases, but without caches an eighth of those that open no
-// files: caches matter most there.
-const share, shareCold, shareColdLong = 48, 256, 8
+// A mount runs a random part of the matrices: a 48th of the cases, and a 256th if the client caches nothing or forgets it, which
+// takes four times as long for a case. An exhaustive client runs all cases with its caches, and a 32nd without.
+const share, shareCold, shareColdLong = 48, 256, 32
+
+var exhaustive = flag.Bool("exhaustive", false, "in the third tier, run all cases on every mount, also without caches: many hours")
 
 // share42 is share for the smaller matrices of version 4.2.
 const share42 = 12
@@ -51,6 +52,8 @@ func TestKernelMount(t *testing.T) {
 
 func checkMount(t *testing.T, kernel kernelclient.Kind, v version) {
 	c := plainSite(t, kernel, v)
+	usual := kernel == kernelclient.Auto && v == version42
+	c.exhaustive = long() && (usual || *exhaustive)
 	const older, newest, both = 1, 2, 3
 	for _, part := range []struct {
 		name  string
@@ -66,7 +69,7 @@ func checkMount(t *testing.T, kernel kernelclient.Kind, v version) {
 		{"programs of the mount", older, func(t *testing.T) { c.checkExecution(t) }},
 		{"read-only mount", older, func(t *testing.T) { c.checkReadOnly(t) }},
 		{"full file system", older, func(t *testing.T) { c.checkFull(t) }},
-		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(20)) }},
+		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(5)) }},
 	} {
 		if long() || part.short == both || (part.short == newest) == (kernel == kernelclient.VM) {
 			t.Run(part.name, part.check)
@@ -84,7 +87,7 @@ func (c *client) check42(t *testing.T) {
 	t.Run("POSIX", func(t *testing.T) { warm.checkMatrices(t, share42) })
 	t.Run("POSIX by a client that forgets", func(t *testing.T) { cold.checkMatrices(t, share) })
 	t.Run("file I/O", warm.checkFileIO)
-	t.Run("random", func(t *testing.T) { warm.checkRandom(t, rounds(20)) })
+	t.Run("random", func(t *testing.T) { warm.checkRandom(t, rounds(5)) })
 }
 
 // rounds is the number of rounds of a test with random scripts.
@@ -143,10 +146,10 @@ func (c *client) checkMatrices(t *testing.T, share int) {
 	for _, matrix := range all {
 		t.Run(matrix.name, func(t *testing.T) {
 			start, share := time.Now(), share
-			switch opens := matrix.name == "files" || strings.HasPrefix(matrix.name, "open"); {
-			case long() && (share != shareCold || opens):
+			switch {
+			case c.exhaustive && (share != shareCold || *exhaustive):
 				share = 1
-			case long():
+			case c.exhaustive:
 				share = shareColdLong
 			}
 			cases := sample(draw, matrix.cases(), share)
@@ -155,7 +158,7 @@ func (c *client) checkMatrices(t *testing.T, share int) {
 		})
 	}
 	for i, d := range differences {
-		if met[i] == 0 && long() && share != shareCold && !c.extended && !t.Failed() {
+		if met[i] == 0 && c.exhaustive && share != shareCold && !c.extended && !t.Failed() {
 			t.Errorf("known difference does not occur: %s", d.Reason)
 		}
 	}

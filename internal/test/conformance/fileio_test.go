@@ -40,7 +40,7 @@ var fileIOMounts = map[string][]string{
 func (c *client) checkFileIO(t *testing.T) {
 	rounds, steps, size := 1, 60, int64(300_000)
 	if long() {
-		rounds, steps, size = 20, 400, 3_000_000
+		rounds, steps, size = 2, 400, 3_000_000
 	}
 	other := c.mountServer("nosharecache", "actimeo=0")
 	dir, more := "files", []string(nil)

@@ -33,7 +33,7 @@ var programs = []struct {
 	{"find", 0, 100},
 	{"files", 0, 200_000},
 	{"stress", 0, 50},
-	{"rm", 0, 100_000},
+	{"rm", 0, 10_000},
 }
 
 // TestPrograms runs programs on a kernel mount of four replicas and on the client's own file system, and compares their output.

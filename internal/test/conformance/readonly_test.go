@@ -10,7 +10,6 @@ import (
 
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
-	"bfsd/internal/test/tier"
 )
 
 // shareReadOnly is the part of the cases that runs in the short form; see share.
@@ -62,11 +61,15 @@ path = "/"
 	ro.readOnly = "/mnt/read-only"
 	ro.script(fmt.Sprintf("mkdir %s %s; mount --bind %s %[2]s; mount -o remount,bind,ro %[2]s", ro.mount, ro.readOnly, ro.reference))
 	ro.known = slices.Concat(ro.known, readOnlyDifferences)
-	cases := sample(rand.New(rand.NewPCG(seed(t), 0)), readOnlyOpens(), tier.Stretch(shareReadOnly, 1))
+	part := shareReadOnly
+	if c.exhaustive {
+		part = 1
+	}
+	cases := sample(rand.New(rand.NewPCG(seed(t), 0)), readOnlyOpens(), part)
 	met := make([]int, len(ro.known))
 	ro.check(t, cases, met)
 	for i, d := range readOnlyDifferences {
-		if met[len(met)-len(readOnlyDifferences)+i] == 0 && long() && !t.Failed() {
+		if met[len(met)-len(readOnlyDifferences)+i] == 0 && c.exhaustive && !t.Failed() {
 			t.Errorf("known difference does not occur: %s", d.Reason)
 		}
 	}

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	handlers["exclusive"] = kernelclient.Typed(exclusive)
 	kernelclient.Agent(handlers)
 	flag.Parse()
-	if !long() && !explicit("rapid.checks") {
+	if !explicit("rapid.checks") {
 		if err := flag.Set("rapid.checks", "5"); err != nil {
 			panic(err) // rapid has removed this flag
 		}
@@ -51,19 +51,20 @@ func long() bool { return tier.Stretch(false, true) }
 
 // client is a guest with a mount under test and a local directory to compare with.
 type client struct {
-	t         *testing.T
-	guest     *kernelclient.Guest
-	mount     string   // mount of the server
-	more      []string // mounts of the same files through other front ends
-	partner   *client  // another machine that takes turns with this one, or nil
-	reference string   // tmpfs, or ext4 if extended
-	readOnly  string   // the same directory, read-only, for comparison with a read-only mount in more; or ""
-	network   *kernelclient.Network
-	batches   int
-	version   version
-	extended  bool         // the checks use what version 4.2 adds
-	forgets   bool         // the client forgets names and attributes before each step
-	known     []difference // accepted differences between this mount and a local file system
+	t          *testing.T
+	guest      *kernelclient.Guest
+	mount      string   // mount of the server
+	more       []string // mounts of the same files through other front ends
+	partner    *client  // another machine that takes turns with this one, or nil
+	reference  string   // tmpfs, or ext4 if extended
+	readOnly   string   // the same directory, read-only, for comparison with a read-only mount in more; or ""
+	network    *kernelclient.Network
+	batches    int
+	version    version
+	extended   bool         // the checks use what version 4.2 adds
+	exhaustive bool         // see share
+	forgets    bool         // the client forgets names and attributes before each step
+	known      []difference // accepted differences between this mount and a local file system
 }
 
 func startClient(t *testing.T, n *kernelclient.Network, kernel kernelclient.Kind, v version, modules ...string) *client {
@@ -127,6 +128,7 @@ func (c *client) forgetful() *client {
 func (c *client) by42(dir string, port int, options ...string) *client {
 	c.t.Helper()
 	x := &client{t: c.t, network: c.network, guest: c.guest, reference: "/mnt/" + dir, version: version42, extended: true}
+	x.exhaustive = c.exhaustive
 	kit.Must(c.t, x.guest.MountDisk(c.t.Context(), x.reference))
 	x.mount = x.mountWith(kernelclient.MountOptions{Port: port, Extra: options}) + "/" + dir
 	x.script("mkdir -p " + x.mount)

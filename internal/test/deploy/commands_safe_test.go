@@ -12,8 +12,8 @@ import (
 
 // noProcedures are the beginnings of blocks that are not pasted as a whole.
 var noProcedures = []string{
-	"make andrew", "bfsd status --config", // the reader picks a line, and none changes a cluster
-	"#!/bin/sh", // a file
+	"make andrew", // the reader picks a line, and none changes a cluster
+	"#!/bin/sh",   // a file
 }
 
 var (
@@ -44,9 +44,9 @@ func TestNoBlockOfTheManualEditsByHandOrGoesOnAfterAnError(t *testing.T) {
 			t.Errorf("this test accepts %q", bad)
 		}
 	}
-	manual, err := filepath.Glob("../docs/*.md")
+	manual, err := filepath.Glob(repoDir + "docs/*.md")
 	kit.Must(t, err)
-	for _, page := range append(manual, "../README.md") {
+	for _, page := range append(manual, repoDir+"README.md") {
 		for _, m := range shellBlock.FindAllStringSubmatch(kit.Read(t, page), -1) {
 			block := m[1]
 			if handiwork.MatchString(block) {
@@ -62,10 +62,10 @@ func TestNoBlockOfTheManualEditsByHandOrGoesOnAfterAnError(t *testing.T) {
 
 // A pasted loop cannot check what it is about to do. bfsd deploy can.
 func TestTheManualLeavesTheHostsToDeploy(t *testing.T) {
-	paths, err := filepath.Glob("../docs/*.md")
+	paths, err := filepath.Glob(repoDir + "docs/*.md")
 	kit.Must(t, err)
 	var manual strings.Builder
-	for _, page := range append(paths, "../README.md") {
+	for _, page := range append(paths, repoDir+"README.md") {
 		manual.WriteString(kit.Read(t, page))
 	}
 	for pattern, limit := range map[string]int{`\b(ssh|scp)\b`: 20, `\bfor \w+ in .*(\.example|\$)`: 3} {

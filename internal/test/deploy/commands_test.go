@@ -82,7 +82,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 
 // Documented commands put private keys outside the source tree, where nobody adds them to git.
 func TestDocumentedCommandsKeepKeysOutOfTheSourceTree(t *testing.T) {
-	compose := regexp.MustCompile(`(?m)^#   `).ReplaceAllString(kit.Read(t, "container/compose.yaml"), "")
+	compose := regexp.MustCompile(`(?m)^#   `).ReplaceAllString(kit.Read(t, deployDir+"container/compose.yaml"), "")
 	texts := map[string]string{"container/compose.yaml": "```sh\n" + compose + "```\n"}
 	for _, page := range pages(t) {
 		texts[page] = kit.Read(t, page)

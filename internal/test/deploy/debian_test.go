@@ -16,9 +16,9 @@ import (
 	"bfsd/internal/test/prereq"
 )
 
-// debianArchive is the Debian that the lab's hosts boot in make guide and make test-hours, which
+// debianArchive is the Debian that the lab's hosts boot in make test-hours, which
 // download it. Otherwise the hosts have a stand-in for systemd.
-const debianArchive = "../bin/debian.tar"
+const debianArchive = repoDir + "bin/debian.tar"
 
 // bootTimeout bounds the time until all machines accept ssh.
 const bootTimeout = 5 * time.Minute

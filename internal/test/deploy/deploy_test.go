@@ -1,4 +1,5 @@
-// Package deploy_test tests the files of this directory as far as possible without container engines and clusters.
+// Package deploy_test tests the manual and the files in deploy/, as far as possible without
+// container engines and clusters.
 package deploy_test
 
 import (
@@ -21,6 +22,12 @@ import (
 	"bfsd/internal/test/tier"
 )
 
+// The source tree and its shipped files, from the tests' working directory.
+const (
+	repoDir   = "../../../"
+	deployDir = repoDir + "deploy/"
+)
+
 var (
 	execStart = regexp.MustCompile(`(?m)^ExecStart=/usr/local/bin/bfsd (.*)$`)
 	command   = regexp.MustCompile(`(?m)^ +command: \[(.*)\]$`)
@@ -31,11 +38,11 @@ var (
 func TestCommandLinesAreUnderstood(t *testing.T) {
 	var lines [][]string
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service"} {
-		for _, m := range execStart.FindAllStringSubmatch(kit.Read(t, name), -1) {
+		for _, m := range execStart.FindAllStringSubmatch(kit.Read(t, deployDir+name), -1) {
 			lines = append(lines, strings.Fields(strings.ReplaceAll(m[1], "%i", "2")))
 		}
 	}
-	for _, m := range command.FindAllStringSubmatch(kit.Read(t, "container/compose.yaml"), -1) {
+	for _, m := range command.FindAllStringSubmatch(kit.Read(t, deployDir+"container/compose.yaml"), -1) {
 		lines = append(lines, strings.Split(strings.ReplaceAll(m[1], `"`, ""), ", "))
 	}
 	if len(lines) != 8 {
@@ -47,17 +54,17 @@ func TestCommandLinesAreUnderstood(t *testing.T) {
 // The services on one machine are equally confined, and none can read another's key or memory.
 func TestServicesAreApart(t *testing.T) {
 	confined := regexp.MustCompile(`(?m)^(NoNewPrivileges|Protect\w+|Private\w+|Restrict\w+|MemoryDeny\w+|SystemCall\w+)=.*$`)
-	want := confined.FindAllString(kit.Read(t, "bfsd-replica@.service"), -1)
+	want := confined.FindAllString(kit.Read(t, deployDir+"bfsd-replica@.service"), -1)
 	taken := map[string]bool{}
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service"} {
-		unit := kit.Read(t, name)
+		unit := kit.Read(t, deployDir+name)
 		user := strings.TrimPrefix(regexp.MustCompile(`(?m)^User=.+$`).FindString(unit), "User=")
 		if user == "" || taken[user] {
 			t.Errorf("%s runs as %q, which is no user of its own", name, user)
 		}
 		taken[user] = true
 		for _, script := range []string{"install", "package/postinst"} {
-			if !regexp.MustCompile(`[= ]` + user + `[ ;]`).MatchString(kit.Read(t, script)) {
+			if !regexp.MustCompile(`[= ]` + user + `[ ;]`).MatchString(kit.Read(t, deployDir+script)) {
 				t.Errorf("%s makes no user %s", script, user)
 			}
 		}
@@ -78,7 +85,7 @@ func TestUnitsVerify(t *testing.T) {
 	var units []string
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service", "bfsd-shutdown.service", "mnt-bfsd.mount"} {
 		unit := filepath.Join(dir, name)
-		text := strings.ReplaceAll(kit.Read(t, name), "/usr/local/bin/bfsd", binary)
+		text := strings.ReplaceAll(kit.Read(t, deployDir+name), "/usr/local/bin/bfsd", binary)
 		if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -109,7 +116,7 @@ func TestImage(t *testing.T) {
 	var images [2][]byte
 	for i := range images {
 		file := filepath.Join(t.TempDir(), "image.tar")
-		if out, err := exec.CommandContext(t.Context(), "container/image", binary, file).CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(t.Context(), deployDir+"container/image", binary, file).CombinedOutput(); err != nil {
 			t.Fatalf("making the image: %v\n%s", err, out)
 		}
 		images[i] = []byte(kit.Read(t, file))

@@ -68,7 +68,7 @@ func (l *lab) addressesOf(cell string) (addresses []string) {
 func (l *lab) raiseFirewalls() {
 	l.t.Helper()
 	var rules strings.Builder
-	for _, row := range portRow.FindAllStringSubmatch(kit.Read(l.t, "../docs/guide.md"), -1) {
+	for _, row := range portRow.FindAllStringSubmatch(kit.Read(l.t, repoDir+"docs/guide.md"), -1) {
 		on, from := strings.Join(l.addressesOf(row[2]), ", "), strings.Join(l.addressesOf(row[3]), ", ")
 		fmt.Fprintf(&rules, "tcp dport %s ip daddr { %s } ip saddr { %s } accept\n", row[1], on, from)
 	}
@@ -96,7 +96,7 @@ func (l *lab) checkFirewalls() {
 // scrape fetches the metrics of each target of the shipped prometheus.yml.
 func (l *lab) scrape() {
 	l.t.Helper()
-	targets := regexp.MustCompile(`"(\w+\.example):(\d+)"`).FindAllStringSubmatch(kit.Read(l.t, "prometheus/prometheus.yml"), -1)
+	targets := regexp.MustCompile(`"(\w+\.example):(\d+)"`).FindAllStringSubmatch(kit.Read(l.t, deployDir+"prometheus/prometheus.yml"), -1)
 	if len(targets) < 5 {
 		l.t.Fatalf("prometheus.yml has the targets %q, want four replicas and a gateway", targets)
 	}

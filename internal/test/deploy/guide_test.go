@@ -21,7 +21,10 @@ import (
 )
 
 // guidePages contain the guide's commands, which follow a mark <!-- guide --> or <!-- guide: PART -->. Readers do not see it.
-var guidePages = []string{"../docs/guide.md", "../docs/upgrading.md", "../docs/configuration.md", "../docs/backup.md", "../docs/debian.md", "../docs/encryption.md", "../docs/mirror.md"}
+var guidePages = []string{
+	repoDir + "docs/guide.md", repoDir + "docs/upgrading.md", repoDir + "docs/configuration.md", repoDir + "docs/backup.md",
+	repoDir + "docs/debian.md", repoDir + "docs/encryption.md", repoDir + "docs/mirror.md",
+}
 
 // guideBlock matches one block of the guide's commands.
 var guideBlock = regexp.MustCompile("(?m)^<!-- guide(?:: (\\w+))? -->\n```sh\n((?s:.*?))^```$")
@@ -61,12 +64,12 @@ func agreed(block string) string {
 
 // The test runs every command in the chapters of the guide.
 func TestGuideHasNoOtherCommands(t *testing.T) {
-	text := kit.Read(t, "../docs/guide.md")
+	text := kit.Read(t, repoDir+"docs/guide.md")
 	begin, end := strings.Index(text, "\n## Four machines"), strings.Index(text, "\n## Files in `deploy`")
 	if begin < 0 || end < begin {
 		t.Fatal("docs/guide.md has lost the chapters of the guide")
 	}
-	text = text[begin:end] + kit.Read(t, "../docs/upgrading.md") + kit.Read(t, "../docs/debian.md") + kit.Read(t, "../docs/encryption.md")
+	text = text[begin:end] + kit.Read(t, repoDir+"docs/upgrading.md") + kit.Read(t, repoDir+"docs/debian.md") + kit.Read(t, repoDir+"docs/encryption.md")
 	all, marked := len(shBlock.FindAllString(text, -1)), len(guideBlock.FindAllString(text, -1))
 	if all == 0 || all != marked {
 		t.Errorf("of %d blocks of commands in the guide %d are marked to be tested", all, marked)
@@ -181,7 +184,7 @@ func (l *lab) checkErasedKey() {
 // elsewhere returns the line with which the guide prepares a terminal for the commands of other pages.
 func elsewhere(t *testing.T) string {
 	t.Helper()
-	m := regexp.MustCompile("open a terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(kit.Read(t, "../docs/guide.md"))
+	m := regexp.MustCompile("open a terminal in the source tree, and type `([^`]+)`").FindStringSubmatch(kit.Read(t, repoDir+"docs/guide.md"))
 	if m == nil {
 		t.Fatal("docs/guide.md does not say how to run the commands of other pages")
 	}
@@ -342,8 +345,8 @@ func sourceTree(t *testing.T, parent string) string {
 	t.Helper()
 	prereq.History(t, "HEAD")
 	dir := filepath.Join(parent, "bfsd")
-	script := `git clone -q --shared .. "$1" && cd .. && git ls-files -z --cached --others --exclude-standard --deduplicate |
+	script := `git clone -q --shared "$2" "$1" && cd "$2" && git ls-files -z --cached --others --exclude-standard --deduplicate |
   while IFS= read -r -d '' f; do if [ -e "$f" ]; then printf '%s\0' "$f"; else rm -f "$1/$f"; fi; done | xargs -0 cp -a --parents -t "$1"`
-	kit.Output(t, exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script, "bash", dir))
+	kit.Output(t, exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", script, "bash", dir, repoDir))
 	return dir
 }

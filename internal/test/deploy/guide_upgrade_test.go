@@ -8,11 +8,12 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/tier"
 )
 
 // lastWithLoops is release 0.7, whose manual has loops over the hosts. Users have them in scripts.
-const lastWithLoops = "8f0212f"
+var lastWithLoops = releases.Commit("0.7")
 
 // oldGuide returns the commands of that manual, by part.
 func oldGuide(t *testing.T) map[string][]string {
@@ -46,7 +47,7 @@ func TestGuideUpgradesAnEarlierRelease(t *testing.T) {
 	old := oldGuide(t)[""]
 	l := newLab(t, replicaHosts...)
 	oldTree := filepath.Join(l.dir, "old")
-	outputOf(t, "git", "clone", "--quiet", "--shared", "..", oldTree)
+	outputOf(t, "git", "clone", "--quiet", "--shared", repoDir, oldTree)
 	outputOf(t, "git", "-C", oldTree, "checkout", "--quiet", lastWithLoops)
 	tree := sourceTree(t, t.TempDir())
 	l.follow(tree, "make release")

@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -46,7 +47,8 @@ func newComputer(t *testing.T) *computer {
 	l.boot(h)
 	c.here = filepath.Join(h.files, "root/bfsd")
 	outputOf(t, testbin.Bfsd(t), "init", "--dir", c.cluster, "--hosts", "a.example,b.example,c.example,d.example", "--max-bytes", "64MiB", "--gateways", "desk,laptop")
-	c.copy(testbin.Bfsd(t), "install", "bfsd-replica@.service", "bfsd-gateway.service", "mnt-bfsd.mount", filepath.Join(c.cluster, "cluster.toml"), filepath.Join(c.cluster, "replica-0"))
+	c.copy(testbin.Bfsd(t), deployDir+"install", deployDir+"bfsd-replica@.service", deployDir+"bfsd-gateway.service", deployDir+"mnt-bfsd.mount",
+		filepath.Join(c.cluster, "cluster.toml"), filepath.Join(c.cluster, "replica-0"))
 	return c
 }
 
@@ -117,12 +119,12 @@ func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
 	c := newComputer(t)
 	unit := c.path("etc/systemd/system/mnt-bfsd.mount")
 	c.installs(true, "replica 0")
-	if kit.Read(t, unit) != kit.Read(t, "mnt-bfsd.mount") {
+	if kit.Read(t, unit) != kit.Read(t, deployDir+"mnt-bfsd.mount") {
 		t.Error("a new machine has another mount unit")
 	}
-	earlier := strings.Replace(kit.Read(t, "mnt-bfsd.mount"), "vers=4", "vers=3,nolock,ro", 1)
+	earlier := strings.Replace(kit.Read(t, deployDir+"mnt-bfsd.mount"), "vers=4", "vers=3,nolock,ro", 1)
 	kit.Write(c.t, unit, earlier, 0o644)
-	c.copy("mnt-bfsd.mount") // which is newer
+	c.copy(deployDir + "mnt-bfsd.mount") // which is newer
 	c.installs(true, "replica 0")
 	if kit.Read(t, unit) != earlier {
 		t.Error("the upgrade has changed the mount unit")
@@ -132,7 +134,21 @@ func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
 // Files of another machine are refused before anything changes: its key may be in use there.
 func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 	tier.Long(t)
-	c := newComputer(t)
+	t.Run("by codes", func(t *testing.T) {
+		c := newComputer(t)
+		kit.Write(t, c.path("usr/local/bfsd"), kit.Read(t, testbin.Bfsd(t)), 0o755)
+		kit.Write(t, filepath.Join(c.here, "bfsd"), "#!/bin/bash\nset -o pipefail\n/usr/local/bfsd \"$@\" | sed s/wrong/reworded/\n", 0o755)
+		c.refusesWhatCannotRun()
+	})
+	t.Run("by the English of release 0.8", func(t *testing.T) {
+		c := newComputer(t)
+		kit.Write(t, filepath.Join(c.here, "bfsd"), kit.Read(t, testbin.Commit(t, releases.Commit("0.8"))), 0o755)
+		c.refusesWhatCannotRun()
+	})
+}
+
+func (c *computer) refusesWhatCannotRun() {
+	t := c.t
 	c.copy(filepath.Join(c.cluster, "replica-2"))
 	damaged := filepath.Join(c.dir, "other/cluster.toml")
 	kit.Write(c.t, damaged, "version = 1\nreplica = 7\n", 0o644)
@@ -276,6 +292,30 @@ install -d -o bfsd -g bfsd /var/lib/bfsd && systemctl restart bfsd-replica@0`)
 	}
 }
 
+// After a change of keys a replica's only key lies with its data, which a stopped replica cannot point to.
+func TestInstallFindsTheKeyInAnotherDataDirectory(t *testing.T) {
+	tier.Long(t)
+	r := newObedient(t)
+	r.do("bfsd wait")
+	r.do("bfsd member rotate-keys")
+	r.await("test ! -e /etc/bfsd/replica-0/key")
+	r.do(`systemctl stop bfsd-replica@0
+sed -i 's,--dir /var/lib/bfsd/,&moved/,' /etc/systemd/system/bfsd-replica@.service
+install -d /var/lib/bfsd/moved
+mv /var/lib/bfsd/replica-0 /var/lib/bfsd/moved
+systemctl restart bfsd-replica@0`)
+	r.do("bfsd wait")
+	r.do("systemctl stop bfsd-replica@0")
+	r.do("../bfsd/install replica 0")
+	r.do("bfsd wait")
+
+	// A rescue finds its chain there, too. The host is this machine, without the other replicas' data.
+	r.do("for i in 1 2 3; do systemctl stop bfsd-replica@$i; rm -r /var/lib/bfsd/replica-$i; done")
+	r.do(`printf '#!/bin/sh\n[ $1 = -T ] || exit\nshift $(($# - 1))\neval "$1"\n' >ssh; chmod +x ssh`)
+	r.do("PATH=$PWD:$PATH bfsd rescue begin --dir /root/rescue --hosts " + obedientHosts)
+	r.do("cmp /root/rescue/copy-10.99.0.11.chain /var/lib/bfsd/moved/replica-0/chain-*")
+}
+
 // A power cut at any moment leaves the old files or the new ones, whole, and the replica's key.
 func TestInstallSurvivesAPowerCut(t *testing.T) {
 	tier.Long(t)
@@ -323,7 +363,7 @@ func TestInstallSurvivesAPowerCut(t *testing.T) {
 			}
 			has := installed(root, "usr/local/bin/bfsd", programs...)
 			has = installed(root, "etc/bfsd/cluster.toml", configs...) && has
-			has = installed(root, "etc/systemd/system/bfsd-replica@.service", kit.Read(t, "bfsd-replica@.service")) && has
+			has = installed(root, "etc/systemd/system/bfsd-replica@.service", kit.Read(t, deployDir+"bfsd-replica@.service")) && has
 			if !has && (len(programs) > 1 || strings.HasPrefix(filepath.Base(image), "systemctl")) {
 				t.Errorf("after a power cut at %s an installed file is missing", filepath.Base(image))
 			}

@@ -24,7 +24,7 @@ var (
 func pages(t *testing.T) []string {
 	t.Helper()
 	prereq.History(t, "HEAD")
-	out, err := exec.CommandContext(t.Context(), prereq.Program(t, "git"), "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", "../*.md").Output()
+	out, err := exec.CommandContext(t.Context(), prereq.Program(t, "git"), "ls-files", "--cached", "--others", "--exclude-standard", "--deduplicate", repoDir+"*.md").Output()
 	kit.Must(t, err)
 	return slices.DeleteFunc(strings.Fields(string(out)), func(page string) bool {
 		_, err := os.Stat(page)

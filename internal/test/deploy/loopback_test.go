@@ -14,7 +14,7 @@ func TestShippedGatewaysServeOnlyTheirMachine(t *testing.T) {
 		"kubernetes/gateway.yaml": `"--nfs=([^:]*):`,            // which is the chart's output
 		"container/compose.yaml":  `ports: \["([^:]*):.*12049"`, // the published port
 	} {
-		found := regexp.MustCompile(address).FindAllStringSubmatch(kit.Read(t, file), -1)
+		found := regexp.MustCompile(address).FindAllStringSubmatch(kit.Read(t, deployDir+file), -1)
 		if len(found) == 0 {
 			t.Errorf("%s names no NFS address", file)
 		}

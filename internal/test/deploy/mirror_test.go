@@ -20,7 +20,7 @@ func TestTheMirrorServiceOutlastsAnOutage(t *testing.T) {
 	kit.Must(t, os.Symlink("backup-101", filepath.Join(c.dir, "mirror")))
 	p := c.startPrometheus("[] # with a mirror: ", "")
 	unit := filepath.Join(t.TempDir(), "bfsd-mirror.service")
-	kit.Write(t, unit, strings.Replace(kit.Read(t, "bfsd-mirror.service"), "--every 10m", "--every 1s --timeout 3s", 1), 0o644)
+	kit.Write(t, unit, strings.Replace(kit.Read(t, deployDir+"bfsd-mirror.service"), "--every 10m", "--every 1s --timeout 3s", 1), 0o644)
 	mirror := c.startUnit(unit, "", program)
 	awaitLines := func(n int, text string) {
 		t.Helper()

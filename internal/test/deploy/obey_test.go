@@ -55,7 +55,7 @@ func newObedient(t *testing.T) *obedient {
 	l.hosts[obedientHost] = h
 	l.install(h, "")
 	outputOf(t, "mkdir", h.files+"/root/bfsd", h.files+"/root/cluster")
-	outputOf(t, "cp", testbin.Bfsd(t), "install", "bfsd-replica@.service", h.files+"/root/bfsd")
+	outputOf(t, "cp", testbin.Bfsd(t), deployDir+"install", deployDir+"bfsd-replica@.service", h.files+"/root/bfsd")
 	l.boot(h)
 	o := &obedient{lab: l, reader: newCommandReader(t), gateway: "127.0.0.1:12049", files: map[string]string{}}
 	o.do("for i in $(seq 11 19); do ip address add 10.99.0.$i/24 dev eth0; done")

@@ -17,12 +17,12 @@ var (
 
 // docs/monitoring.md has a section for each alert, with its severity and what to do, and no other sections of that kind.
 func TestEveryAlertHasASection(t *testing.T) {
-	rules := kit.Read(t, "prometheus/alerts.yml")
+	rules := kit.Read(t, deployDir+"prometheus/alerts.yml")
 	var want, have []string
 	for _, at := range alertName.FindAllStringSubmatchIndex(rules, -1) {
 		want = append(want, rules[at[2]:at[3]]+" "+alertSeverity.FindStringSubmatch(rules[at[1]:])[1])
 	}
-	for _, m := range operationsItem.FindAllStringSubmatch(kit.Read(t, "../docs/monitoring.md"), -1) {
+	for _, m := range operationsItem.FindAllStringSubmatch(kit.Read(t, repoDir+"docs/monitoring.md"), -1) {
 		have = append(have, m[1]+" "+m[2])
 	}
 	if len(want) == 0 {

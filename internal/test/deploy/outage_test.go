@@ -20,12 +20,12 @@ func TestUnitsOutlastAnOutage(t *testing.T) {
 		"mnt-bfsd.mount":        {"TimeoutSec=infinity"},
 	} {
 		for _, line := range lines {
-			if !regexp.MustCompile("(?m)^" + line + "$").MatchString(kit.Read(t, unit)) {
+			if !regexp.MustCompile("(?m)^" + line + "$").MatchString(kit.Read(t, deployDir+unit)) {
 				t.Errorf("%s has no line %s", unit, line)
 			}
 		}
 	}
-	retry := regexp.MustCompile(`(?m)^Options=.*\bretry=(\d+)`).FindStringSubmatch(kit.Read(t, "mnt-bfsd.mount"))
+	retry := regexp.MustCompile(`(?m)^Options=.*\bretry=(\d+)`).FindStringSubmatch(kit.Read(t, deployDir+"mnt-bfsd.mount"))
 	if retry == nil {
 		t.Fatal("mnt-bfsd.mount tries for two minutes")
 	}

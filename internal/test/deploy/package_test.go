@@ -83,7 +83,7 @@ func checkManual(t *testing.T, prefix string) {
 }
 
 func TestCompletionKnowsTheCommandsOfGroups(t *testing.T) {
-	const script = `. package/completion.bash
+	const script = `. ` + deployDir + `package/completion.bash
 bfsd() { "$0" "$@"; }
 COMP_WORDS=(bfsd $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
 _bfsd; echo "${COMPREPLY[*]}"`
@@ -122,7 +122,7 @@ func buildPackages(t *testing.T) string {
 	}
 	dir, err := os.MkdirTemp("", "bfsd-packages-") // it outlives this test
 	kit.Must(t, err)
-	cmd := exec.CommandContext(t.Context(), "package/build", testbin.Bfsd(t), dir)
+	cmd := exec.CommandContext(t.Context(), deployDir+"package/build", testbin.Bfsd(t), dir)
 	cmd.Env = append(os.Environ(), "DPKG_DEB_COMPRESSOR_TYPE=none") // xz would add seconds to each installation
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building the packages: %v\n%s", errors.Join(err, os.RemoveAll(dir)), out)

@@ -185,7 +185,7 @@ func textOf(e ast.Expr) string {
 func productLiterals(t *testing.T) map[string]string {
 	t.Helper()
 	texts := map[string]string{}
-	notShipped := []string{"../internal/test", "../bench/demo"}
+	notShipped := []string{repoDir + "internal/test", repoDir + "bench/demo"}
 	visit := func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -198,7 +198,7 @@ func productLiterals(t *testing.T) map[string]string {
 		return nil
 	}
 	for _, dir := range []string{"cmd", "files", "fsstate", "internal", "nfs", "replica"} {
-		kit.Must(t, filepath.WalkDir("../"+dir, visit))
+		kit.Must(t, filepath.WalkDir(repoDir+dir, visit))
 	}
 	return texts
 }

@@ -55,7 +55,7 @@ func (c *shippedCluster) startPrometheus(edits ...string) *promServer {
 	c.t.Helper()
 	dir := c.t.TempDir()
 	for _, name := range []string{"prometheus.yml", "alerts.yml"} {
-		text := exampleHosts.Replace(speedUp(c.t, kit.Read(c.t, "prometheus/"+name)))
+		text := exampleHosts.Replace(speedUp(c.t, kit.Read(c.t, deployDir+"prometheus/"+name)))
 		kit.Write(c.t, filepath.Join(dir, name), strings.NewReplacer(edits...).Replace(text), 0o600)
 	}
 	server := c.launch(prereq.Program(c.t, "prometheus"), []string{

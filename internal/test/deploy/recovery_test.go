@@ -128,11 +128,11 @@ func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
 func TestAdviceNamesPagesThatExist(t *testing.T) {
 	reference := regexp.MustCompile(`(docs/[a-z]+\.md)(?:#([a-z0-9-]+))?`)
 	texts := productLiterals(t)
-	texts["prometheus/alerts.yml"] = kit.Read(t, "prometheus/alerts.yml")
+	texts["prometheus/alerts.yml"] = kit.Read(t, deployDir+"prometheus/alerts.yml")
 	headings := 0
 	for path, text := range texts {
 		for _, m := range reference.FindAllStringSubmatch(text, -1) {
-			page := kit.Read(t, "../"+m[1])
+			page := kit.Read(t, repoDir+m[1])
 			if m[2] == "" {
 				continue
 			}
@@ -161,7 +161,7 @@ func newRescuer(t *testing.T, names ...string) *rescuer {
 	o := &obedient{lab: l, reader: newCommandReader(t), gateway: laptopAddress, files: map[string]string{}}
 	files := l.hosts[obedientHost].files
 	outputOf(t, "cp", testbin.Bfsd(t), files+"/usr/local/bin/bfsd")
-	outputOf(t, "cp", "-r", ".", files+"/root/deploy")
+	outputOf(t, "cp", "-r", deployDir+".", files+"/root/deploy")
 	l.sh(obedientHost, "mkdir bin; ln -s /usr/local/bin bin/release")
 	l.sh(obedientHost, "bfsd init --dir cluster --max-bytes 64MiB --gateways desk --hosts "+strings.Join(replicaHosts, ","))
 
@@ -174,7 +174,7 @@ func newRescuer(t *testing.T, names ...string) *rescuer {
 func recoveryPage(t *testing.T) map[string][]string {
 	t.Helper()
 	page := map[string][]string{}
-	for section := range strings.SplitSeq(kit.Read(t, "../docs/recovery.md"), "\n## ") {
+	for section := range strings.SplitSeq(kit.Read(t, repoDir+"docs/recovery.md"), "\n## ") {
 		heading, text, _ := strings.Cut(section, "\n")
 		for _, block := range shellBlock.FindAllStringSubmatch(text, -1) {
 			page[heading] = append(page[heading], block[1])

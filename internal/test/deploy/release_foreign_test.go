@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/prereq"
 )
 
 // A cross-build takes minutes. This go of an x86-64 machine builds a file with the processor's name.
@@ -23,12 +24,11 @@ esac
 func TestAForeignBuildKeepsTheProgramOfThisMachine(t *testing.T) {
 	tree := t.TempDir()
 	kit.Write(t, tree+"/tools/go", goStandIn, 0o755)
-	kit.Write(t, tree+"/Makefile", kit.Read(t, "../Makefile"), 0o644)
-	kit.Write(t, tree+"/bench/bench.mk", "", 0o644)
-	kit.Write(t, tree+"/deploy/package/platform", kit.Read(t, "package/platform"), 0o755)
+	copyMakefiles(t, tree)
+	kit.Write(t, tree+"/deploy/package/platform", kit.Read(t, deployDir+"package/platform"), 0o755)
 	kit.Write(t, tree+"/deploy/package/build", "#!/bin/sh\ngrep arm64 $1 && grep amd64 $3\n", 0o755)
 	kit.Write(t, tree+"/deploy/container/image", "#!/bin/sh\ngrep arm64 $1\n", 0o755)
-	_, copied, _ := strings.Cut(kit.Read(t, "container/Dockerfile"), "\nCOPY ")
+	_, copied, _ := strings.Cut(kit.Read(t, deployDir+"container/Dockerfile"), "\nCOPY ")
 	copied = strings.ReplaceAll(strings.Fields(copied)[1], "*", "") // it overwrites the first source
 
 	for _, step := range []struct{ args, program, docker string }{
@@ -37,7 +37,7 @@ func TestAForeignBuildKeepsTheProgramOfThisMachine(t *testing.T) {
 		{"release", "amd64", "amd64"},
 		{"release GOARCH=arm64", "amd64", "arm64"},
 	} {
-		cmd := exec.CommandContext(t.Context(), "make", strings.Fields(step.args)...)
+		cmd := exec.CommandContext(t.Context(), prereq.Program(t, "make"), strings.Fields(step.args)...)
 		cmd.Dir = tree
 		cmd.Env = []string{"PATH=" + tree + "/tools:" + os.Getenv("PATH")}
 		kit.Output(t, cmd)

@@ -190,6 +190,7 @@ func (f *fleet) onReplicas(command string) (all string) {
 // killingSSH kills its caller at the first call of each kind to a host, and then makes the call. A
 // script arrives whole, and an archive in part. The lock makes later calls wait for such an orphan.
 const killingSSH = `#!/bin/sh
+[ "$1" != -G ] || exec %[2]s "$@"
 exec 8>>"$0.lock"
 flock 8
 case "$*" in *%[1]s*) ;; *) exec %[2]s "$@" 8>&- ;; esac

@@ -81,13 +81,13 @@ func (c *shippedCluster) startUnit(file, instance, program string, env ...string
 
 func (c *shippedCluster) startReplica(id int, program string, env ...string) *harness.Server {
 	c.t.Helper()
-	return c.startUnit("bfsd-replica@.service", strconv.Itoa(id), program, env...)
+	return c.startUnit(deployDir+"bfsd-replica@.service", strconv.Itoa(id), program, env...)
 }
 
 // startGateway returns when the gateway is ready.
 func (c *shippedCluster) startGateway() *harness.Server {
 	c.t.Helper()
-	gateway := c.startUnit("bfsd-gateway.service", "", testbin.Bfsd(c.t))
+	gateway := c.startUnit(deployDir+"bfsd-gateway.service", "", testbin.Bfsd(c.t))
 	gateway.AwaitReady()
 	return gateway
 }

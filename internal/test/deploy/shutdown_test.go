@@ -3,7 +3,6 @@ package deploy_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -71,7 +70,7 @@ type systemdMachine struct {
 	cluster string // the directory of bfsd init
 }
 
-// bootSystemd starts a machine. The script prepare may change its files first; $1 is this directory.
+// bootSystemd starts a machine. The script prepare may change its files first; $1 is deploy/.
 func bootSystemd(t *testing.T, prepare string) *systemdMachine {
 	t.Helper()
 	for _, program := range []string{"systemctl", "dbus-daemon", "setfattr"} {
@@ -80,7 +79,9 @@ func bootSystemd(t *testing.T, prepare string) *systemdMachine {
 	network := kerneltest.Network(t, kernelclient.UML.Available)
 	guest, err := network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}})
 	kit.Must(t, err)
-	deploy, err := os.Getwd()
+	deploy, err := filepath.Abs(deployDir)
+	kit.Must(t, err)
+	testdata, err := filepath.Abs("testdata")
 	kit.Must(t, err)
 	m := &systemdMachine{t: t, site: &harness.Site{T: t, Network: network}, guest: guest, cluster: filepath.Join(t.TempDir(), "cluster")}
 	hosts := strings.Repeat(kernelclient.Address+",", 3) + guest.Address()
@@ -92,13 +93,13 @@ func bootSystemd(t *testing.T, prepare string) *systemdMachine {
 	})
 	m.outside(`mkdir -p /run/machine/changes
 cd /run/machine/changes
-"$1/testdata/small-system" "$@"
+"$4/small-system" "$@"
 `+prepare+`
-setsid flock /run/on unshare `+newMachine+` sh "$1/testdata/machine" / /run/machine desk "desk" >/run/console 2>&1 </dev/null &
+setsid flock /run/on unshare `+newMachine+` sh "$4/machine" / /run/machine desk "desk" >/run/console 2>&1 </dev/null &
 until pidof -s init systemd >/run/init && [ -S "/proc/$(cat /run/init)/root/run/systemd/private" ]; do
   kill -0 $! || { cat /run/console; exit 1; }
   sleep 0.5
-done`, deploy, testbin.Bfsd(t), m.cluster)
+done`, deploy, testbin.Bfsd(t), m.cluster, testdata)
 	m.sh("mkdir /run/writers")
 	return m
 }

@@ -21,7 +21,7 @@ import (
 func TestFirstCommandsOfTheReadme(t *testing.T) {
 	tier.Long(t)
 	prereq.Kernel(t, netns.Available())
-	commands := shellBlock.FindAllStringSubmatch(kit.Read(t, "../README.md"), 2)
+	commands := shellBlock.FindAllStringSubmatch(kit.Read(t, repoDir+"README.md"), 2)
 	if len(commands) != 2 || !strings.Contains(commands[0][1], " URL ") || !strings.HasPrefix(commands[1][1], "mount ") {
 		t.Fatalf("the README does not begin with a command that builds and runs, and one that mounts: %q", commands)
 	}

@@ -13,13 +13,13 @@ import (
 // Every guard in TESTING.md names at least one test, and every named test exists. .ci/mutate removes each guard, to show that a test
 // fails without it.
 func TestEveryGuardHasATest(t *testing.T) {
-	_, guards, found := strings.Cut(kit.Read(t, "../TESTING.md"), "\n## Guards")
+	_, guards, found := strings.Cut(kit.Read(t, repoDir+"TESTING.md"), "\n## Guards")
 	if !found {
 		t.Fatal("TESTING.md has no chapter of guards")
 	}
 	guards, _, _ = strings.Cut(guards, "\n## ")
 	named := regexp.MustCompile("`([a-z0-9/]+)\\.(Test\\w+)`")
-	removed := kit.Read(t, "../.ci/mutations.tsv")
+	removed := kit.Read(t, repoDir+".ci/mutations.tsv")
 	rows, tests := 0, map[string]string{} // by package: the text of its tests
 	for line := range strings.Lines(guards) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), "|")
@@ -36,7 +36,7 @@ func TestEveryGuardHasATest(t *testing.T) {
 		}
 		for _, test := range holding {
 			if _, ok := tests[test[1]]; !ok {
-				tests[test[1]] = textOfTests(t, filepath.Join("..", test[1]))
+				tests[test[1]] = textOfTests(t, filepath.Join(repoDir, test[1]))
 			}
 			if !strings.Contains(tests[test[1]], "\nfunc "+test[2]+"(t *testing.T)") {
 				t.Errorf("%s has no test %s, which is to hold this guard: %s", test[1], test[2], cells[0])

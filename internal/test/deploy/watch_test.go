@@ -18,7 +18,7 @@ var metricName = regexp.MustCompile(`\bbfsd_[a-z0-9_]+`)
 func documentedMetrics(t *testing.T) map[string]bool {
 	t.Helper()
 	known := map[string]bool{}
-	for line := range strings.Lines(kit.Read(t, "../docs/metrics.md")) {
+	for line := range strings.Lines(kit.Read(t, repoDir+"docs/metrics.md")) {
 		if !strings.HasPrefix(line, "| `") {
 			continue
 		}
@@ -36,7 +36,7 @@ func documentedMetrics(t *testing.T) map[string]bool {
 // Alerts use only metrics that exist, and every alert has a unit test.
 func TestRulesNameMetricsThatExist(t *testing.T) {
 	known := documentedMetrics(t)
-	rules, tests := kit.Read(t, "prometheus/alerts.yml"), kit.Read(t, "prometheus/alerts_test.yml")
+	rules, tests := kit.Read(t, deployDir+"prometheus/alerts.yml"), kit.Read(t, deployDir+"prometheus/alerts_test.yml")
 	for _, m := range regexp.MustCompile(`(?m)^        expr: (.*)$`).FindAllStringSubmatch(rules, -1) {
 		for _, name := range metricName.FindAllString(m[1], -1) {
 			if !known[name] {
@@ -59,11 +59,11 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 func TestAlertRules(t *testing.T) {
 	tier.Long(t)
 	promtool, dir := prereq.Program(t, "promtool"), t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("prometheus")); err != nil {
+	if err := os.CopyFS(dir, os.DirFS(deployDir+"prometheus")); err != nil {
 		t.Fatal(err)
 	}
 	// The tests simulate hours, and most of their series have one sample a minute.
-	tests := strings.Replace(kit.Read(t, "prometheus/alerts_test.yml"), "evaluation_interval: 15s", "evaluation_interval: "+tier.Stretch("1m", "15s"), 1)
+	tests := strings.Replace(kit.Read(t, deployDir+"prometheus/alerts_test.yml"), "evaluation_interval: 15s", "evaluation_interval: "+tier.Stretch("1m", "15s"), 1)
 	if err := os.WriteFile(filepath.Join(dir, "alerts_test.yml"), []byte(tests), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func dashboardPanels(t *testing.T) []dashboardPanel {
 		UID    string
 		Panels []dashboardPanel
 	}
-	decode(t, []byte(kit.Read(t, "grafana/bfsd.json")), &board)
+	decode(t, []byte(kit.Read(t, deployDir+"grafana/bfsd.json")), &board)
 	if board.UID == "" || len(board.Panels) < 10 {
 		t.Fatalf("the dashboard has the uid %q and %d panels", board.UID, len(board.Panels))
 	}

@@ -15,14 +15,15 @@ import (
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/server/statuspage"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/leastchange"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
 // BenchmarkDurableCall shows what a durable call costs beside the disk. It reports the median time to create a file on four
-// replica processes with durability disk, and with memory, and that of one sync by four writers at once,
-// which is what the protocol needs. All take turns, so other work on the machine disturbs them alike.
+// replica processes with durability disk, and with memory, that of one sync by four writers at once,
+// and that of the least work (package leastchange). All take turns, so other work on the machine disturbs them alike.
 //
 // It also reports when a durable call gets how far, in microseconds after it began (stages). BFSD_BINARY measures another build.
 //
@@ -30,13 +31,13 @@ import (
 func BenchmarkDurableCall(b *testing.B) {
 	s := harness.Local(b)
 	disk, memory := newCreator(s, "disk"), newCreator(s, "memory")
-	bare := newBareDisk(b)
-	var took [3][]time.Duration
+	bare, least := newBareDisk(b), leastchange.Start(b)
+	var took [4][]time.Duration
 	reached := make([][]time.Duration, len(stages))
 	const turn = 20 // as many batches as replicas remember, and fewer
 	for done := 0; done < b.N; done += turn {
 		disk.calls = disk.calls[:0]
-		for i, once := range []func() error{disk.create, memory.create, bare.sync} {
+		for i, once := range []func() error{disk.create, memory.create, bare.sync, least.Change} {
 			for range min(turn, b.N-done) {
 				began := time.Now()
 				if err := once(); err != nil {
@@ -52,6 +53,8 @@ func BenchmarkDurableCall(b *testing.B) {
 	b.ReportMetric(inMemory, "µs-memory")
 	b.ReportMetric(syncs, "µs-sync")
 	b.ReportMetric(onDisk/(inMemory+syncs), "disk/(memory+sync)")
+	b.ReportMetric(median(took[3]), "µs-least")
+	b.ReportMetric(onDisk/median(took[3]), "disk/least")
 	for i, times := range reached {
 		if len(times) > 0 {
 			b.ReportMetric(median(times), fmt.Sprintf("µs-%d-%s", i+1, stages[i].name))

@@ -103,7 +103,7 @@ func (f faulty) test(t *testing.T) {
 	harness.StartUp(s, dir, "--replicas", fmt.Sprint(f.replicas))
 	g := s.Guest()
 	mnt := s.Mount(g, harness.Port)
-	tree := tier.Stretch("errors", "net/http")
+	tree := tier.Stretch("errors", "go/ast")
 	if f.has(0, "slow") { // each batch takes four fifths of the view-change timeout
 		tree = tier.Stretch("cmp", "errors")
 	}

@@ -17,7 +17,7 @@ func TestAKernelMountOfFourReplicasHoldsWhatWasCopiedIntoIt(t *testing.T) {
 	takeTurn(t)
 	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {
-			copyThroughMount(t, version, tier.Stretch("net/http", "crypto go net"))
+			copyThroughMount(t, version, tier.Stretch("net/http", "net"))
 		})
 	}
 }
@@ -64,7 +64,7 @@ func TestABackupKilledDuringACopyIsNotNoticed(t *testing.T) {
 	s, dir := harness.NewSite(t), t.TempDir()
 	harness.StartUp(s, dir)
 	g := s.Guest()
-	work := startCopies(s, g, s.Mount(g, harness.Port), tier.Stretch("errors", "crypto"), "copy", busy)
+	work := startCopies(s, g, s.Mount(g, harness.Port), tier.Stretch("errors", "net/http"), "copy", busy)
 	victim := (s.Status(dir).Primary + 1) % 4
 	harness.SignalReplica(t, dir, victim, syscall.SIGKILL)
 	work.awaitRounds(1)

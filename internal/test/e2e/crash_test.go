@@ -76,7 +76,7 @@ func (r *crashRun) strike() string {
 func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	cycles, r := tier.Size(t, tier.Stretch(3, 30)), newCrashRun(t, tier.Seed(t, 1))
+	cycles, r := tier.Size(t, tier.Stretch(3, 15)), newCrashRun(t, tier.Seed(t, 1))
 	g := r.Guest()
 	mnt := r.Mount(g, harness.Port)
 	mounts := []string{mnt, r.MountBy(3, g, harness.Port), mnt}

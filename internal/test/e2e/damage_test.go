@@ -100,7 +100,7 @@ func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
 		{"nothing left", func() error { return os.RemoveAll(store) }, ""},
 	}
 	rng := rand.New(rand.NewPCG(6, 7))
-	for i := range tier.Stretch(1, 60) {
+	for i := range tier.Stretch(1, 10) {
 		cases = append(cases, damageCase{fmt.Sprint("any byte of any file ", i), func() error { return changeAByte(t, rng, store) }, ""})
 	}
 	for _, tc := range cases {

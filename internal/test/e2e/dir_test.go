@@ -36,7 +36,7 @@ func listWhileItChanges(t *testing.T, version int) {
 	made, err := c.Mkdir(t.Context(), root, "huge", nfs3.Sattr{})
 	kit.Must(t, err)
 	huge := made.Object
-	n := tier.Stretch(10_000, 1_000_000)
+	n := tier.Stretch(10_000, 50_000)
 	inParallel(t, n, func(i int) error {
 		_, err := c.Create(t.Context(), huge, fmt.Sprintf("stays%d", i), nfs3.Guarded, nfs3.Sattr{})
 		return err

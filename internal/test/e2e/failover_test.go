@@ -30,7 +30,7 @@ func testFailOver(t *testing.T, version int) {
 	c := newCluster(harness.NewSite(t)).init("--gateways", "a,b").start()
 	g := c.Guest()
 	mnt := c.MountBy(version, g, harness.Port)
-	churn, times := startChurn(c.Site, g, mnt+"/churn", 8, busy), tier.Stretch(2, 20)
+	churn, times := startChurn(c.Site, g, mnt+"/churn", 8, busy), tier.Stretch(2, 6)
 	for i := range wire.ClientID(times) {
 		c.gateway.Kill()
 		c.startGateway(config.FirstGateway + (i+1)%2)

@@ -188,6 +188,6 @@ git init -q --bare -b main "$SCRATCH/bfsd"
 	git -c user.name=test -c user.email=test@example.com commit -qm test
 )
 export GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)"
-export GOMODCACHE="$SCRATCH/modules" GOFLAGS='-modcacherw -trimpath'
+export GOMODCACHE="$SCRATCH/modules" GOFLAGS='-modcacherw -trimpath -pgo=off'
 ` + o.block("GOPRIVATE") + "go build -mod=mod .\n" + o.block("go install") + "./bfsd version")
 }

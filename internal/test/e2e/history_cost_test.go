@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strconv"
@@ -60,17 +61,23 @@ func (c *cluster) fillHistory(fs *fsstate.FS, dirs int) {
 	}
 }
 
-// startWithFullHistory starts a cluster whose history has so many MiB. It begins with them, as with
-// a backup, because the calls would take hours.
+// startWithFullHistory starts a cluster whose history has so many MiB.
 func startWithFullHistory(t testing.TB, historyMiB int) *cluster {
+	size := uint64(historyMiB) * 64 << 20 // the history gets a 64th
+	return startFilled(t, size, func(c *cluster, fs *fsstate.FS) { c.fillHistory(fs, max(100, 5000*historyMiB/64)) })
+}
+
+// startFilled starts a cluster that begins with a state, as with a backup, because the calls would
+// take hours.
+func startFilled(t testing.TB, size uint64, fill func(*cluster, *fsstate.FS)) *cluster {
 	c := newCluster(harness.NewSite(t))
 	plan := clusterdir.Plan{Hosts: slices.Repeat([]string{"127.0.0.1"}, 4), Port: 13000, Gateways: []string{"a", "b", "c"}, Backups: []string{"backup"}, Operators: []string{"operator"}, Durability: "disk"}
 	options := plan.Options(config.DefaultLimits())
-	options.Limits.MaxBytes = uint64(historyMiB) * 64 << 20 // the history gets a 64th
+	options.Limits.MaxBytes = size
 	file, ids, err := config.Generate(options)
 	c.must(err)
 	fs := fsstate.New(fsservice.FirstConfig(file))
-	c.fillHistory(fs, max(100, 5000*historyMiB/64))
+	fill(c, fs)
 	state := fsservice.New(fs, 0).Snapshot()
 	at := replica.GenesisRef(file, state.Root())
 	file.Genesis = &config.Genesis{Sequence: uint64(at.Seq), Root: config.Root(at.Root)}
@@ -116,9 +123,22 @@ func (c *cluster) searchHistory(command string) (lines int) {
 	return lines
 }
 
+// newestRecords returns the last changes of users' files. A full history may drop older ones.
+func (c *cluster) newestRecords() string {
+	c.T.Helper()
+	const count = 1000
+	records := regexp.MustCompile(`.* /home/user.*\n`).FindAllString(c.bfsd("log"), -1)
+	if len(records) < count {
+		c.T.Fatalf("the history has %d records, want at least %d", len(records), count)
+	}
+	return strings.Join(records[len(records)-count:], "")
+}
+
+// An import drops the records by design, so the backup and the mirror need only be sound.
 func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	tier.Hours(t)
 	c := startWithFullHistory(t, tier.Stretch(1, 64))
+	before := c.newestRecords()
 	tar, mirror := filepath.Join(t.TempDir(), "backup.tar"), filepath.Join(t.TempDir(), "mirror")
 	c.bfsd("export --output", tar)
 	c.bfsd("mirror --dir", mirror)
@@ -130,6 +150,13 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	c.startReplica(3)
 	c.wait()
 	c.emptyCaches()
+
+	c.running[2].Kill() // a quorum now needs the fetched state
+	if after := c.newestRecords(); after != before {
+		t.Errorf("the newest records were\n%sand are\n%s", before, after)
+	}
+	c.startReplica(2)
+	c.wait()
 
 	t.Log(c.bfsd("log-policy"))
 	says(t, c.bfsd("log --summary"), "the history was full", "(unknown)")

@@ -13,10 +13,12 @@ import (
 
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/leastchange"
 )
 
 func TestMain(m *testing.M) {
 	kernelclient.Agent(map[string]kernelclient.Handler{crashWriter: kernelclient.Typed(runCrashWriter), lockFunction: newLockFunction()})
+	leastchange.Agent()
 	flag.Parse()
 	if err := flag.Set("test.parallel", "1000"); err != nil { // takeTurn is the limit
 		panic(err)

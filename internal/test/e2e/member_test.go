@@ -19,6 +19,7 @@ import (
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -232,7 +233,7 @@ func (c *changing) threeHere() string {
 func TestTheClusterOfEachReleaseGrows(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	for commit := range releases {
+	for _, commit := range releases.Commits() {
 		t.Run(commit, func(t *testing.T) {
 			if commit != firstRelease && commit != lastRelease {
 				tier.Hours(t)

@@ -109,7 +109,7 @@ func (p partition) test(t *testing.T) {
 	c := newLab(t, p.replicas).init(mountable).start()
 	guest := c.Guest()
 	mnt := c.Mount(guest, harness.Port)
-	work := startCopies(c.Site, guest, mnt, tier.Stretch("errors", "net/http"), "loud", rest())
+	work := startCopies(c.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "loud", rest())
 	primary := c.ask()[0].Primary
 	c.await("the copies to be under way", func(all []harness.Replica) bool { return all[primary].Committed > tier.Stretch[uint64](50, 500) })
 

@@ -115,7 +115,7 @@ func TestPutCopiesEveryKindOfFileThroughCrashes(t *testing.T) {
 
 func TestPutCopiesUsrShare(t *testing.T) {
 	tier.Hours(t)
-	m, tree := newMover(t, "desk,mover"), tier.Stretch("/usr/share/perl", "/usr/share")
+	m, tree := newMover(t, "desk,mover"), tier.Stretch("/usr/share/perl", "/usr/share/doc")
 	ctx := kit.Within(t, m.Lifetime()) // the tree may have any size, so the usual deadline is too short
 	t.Log(kit.Output(t, m.Command(ctx, "put", "--config", m.config(), "--key", harness.KeyPath(m.dir, 101), tree, "/share")))
 	if out := m.sh("rsync -aHAXSnci --numeric-ids --delete " + tree + "/ /mnt/bfsd/share/"); out != "" {

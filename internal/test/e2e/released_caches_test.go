@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
@@ -16,10 +17,12 @@ func TestReleasedGatewaysKeepCachingBelowAnExport(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { gatewaysKeepCaching(t, lastRelease) })
-	t.Run(release06, func(t *testing.T) {
-		tier.Hours(t)
-		gatewaysKeepCaching(t, release06)
-	})
+	for _, commit := range []string{release06, releases.Commit("0.7")} {
+		t.Run(commit, func(t *testing.T) {
+			tier.Hours(t)
+			gatewaysKeepCaching(t, commit)
+		})
+	}
 }
 
 func gatewaysKeepCaching(t *testing.T, commit string) {
@@ -57,6 +60,7 @@ func gatewaysKeepCaching(t *testing.T, commit string) {
 		}
 		if id == 2 && commit == release06 {
 			says(t, c.exits(1, "log"), "upgrade the others first")
+			says(t, c.exits(1, "du"), "upgrade the others first")
 		}
 	}
 	c.awaitNewestLevel()

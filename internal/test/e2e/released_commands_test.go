@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/tier"
 )
 
@@ -27,9 +28,9 @@ func flagsOf(help string) (flags []string) {
 func TestTheFlagsAndStatusFieldsOfEachReleaseRemain(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	for commit := range releases {
+	for _, commit := range releases.Commits() {
 		t.Run(commit, func(t *testing.T) {
-			if commit == release05 || commit == release06 {
+			if slices.Contains(coveredByLast(), commit) {
 				tier.Hours(t)
 			}
 			r := storedBy(t, commit)

@@ -51,7 +51,7 @@ func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { mirrorGoesOn(t, storedBy(t, lastRelease)) })
-	for _, commit := range []string{release05, release06} { // the head of 0.5 has fewer fields
+	for _, commit := range coveredByLast() { // the head of 0.5 has fewer fields
 		t.Run(commit, func(t *testing.T) {
 			tier.Hours(t)
 			mirrorGoesOn(t, storedBy(t, commit))

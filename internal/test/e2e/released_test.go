@@ -24,6 +24,7 @@ import (
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
@@ -125,13 +126,13 @@ func list(t *testing.T, c *nfsclient.Client, node nfs3.FH, a *nfs3.Fattr, path s
 }
 
 // release is what a released version has stored and shown.
-type release struct{ dir string }
+type release struct{ dir, commit string }
 
 // storedBy unpacks the data of a release, for one test.
 func storedBy(t *testing.T, commit string) release {
 	t.Helper()
 	archive := filepath.Join("testdata", "released", commit+".tar.zst")
-	return release{filepath.Join(unpack(t, archive), "data")}
+	return release{filepath.Join(unpack(t, archive), "data"), commit}
 }
 
 // unpack returns a temporary directory with the files of an archive.
@@ -332,7 +333,14 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	if then, now := r.file(t, "quotas.txt"), strings.TrimSpace(s.Run("quota", "show", "--config", file)); now != then {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
-	u := &cluster{Site: s, dir: dir}
+	if r.commit == lastRelease || tier.Third() { // they double the test's time
+		r.compareRestores(t, &cluster{Site: s, dir: dir}, c, root)
+	}
+}
+
+// compareRestores returns to each of the release's snapshots, and then undoes that.
+func (r release) compareRestores(t *testing.T, u *cluster, c *nfsclient.Client, root nfs3.FH) {
+	t.Helper()
 	harness.Await(t, "the new rules", func() bool { return fsstate.Rules(u.inForce()[0]).KnowRestore() }, func() string { return fmt.Sprint(u.inForce()) })
 	undo := undoName.FindString(u.bfsd("snapshot restore first"))
 	r.compareFiles(t, c, root, "listing-first.txt")
@@ -357,12 +365,9 @@ func TestAReleasesBackupOpensWhole(t *testing.T) {
 func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	for commit := range releases {
+	for _, commit := range releases.Commits() {
 		if commit != lastRelease {
 			t.Run(commit, func(t *testing.T) {
-				if commit == release05 || commit == release06 {
-					tier.Hours(t)
-				}
 				r := storedBy(t, commit)
 				t.Run("cluster", r.clusterOpensWhole)
 				t.Run("backup", r.backupOpensWhole)

@@ -33,7 +33,7 @@ func TestTheAttributesAndHolesOfAReleaseRemain(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { attributesRemain(t, storedBy(t, lastRelease)) })
-	for _, commit := range []string{release04, release05, release06} {
+	for _, commit := range append(coveredByLast(), release04) {
 		t.Run(commit, func(t *testing.T) {
 			tier.Hours(t)
 			attributesRemain(t, storedBy(t, commit))

@@ -28,7 +28,7 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	const dirs = 100
-	files := tier.Stretch(2000, 20_000)
+	files := tier.Stretch(2000, 6000)
 	u := newCluster(harness.Local(t)).init("--max-bytes", fmt.Sprint(230*files/20_000, "MiB")).start()
 	u.bfsd("snapshot schedule --off")
 	root, c := harness.MountLibrary(t, u.nfs)

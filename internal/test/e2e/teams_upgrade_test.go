@@ -14,9 +14,6 @@ import (
 	"bfsd/replica/wire"
 )
 
-// release04 is the last release without access control lists.
-const release04 = "c4df344"
-
 // gatewayAt starts the cluster's nth gateway at the site, and returns its port. command ends with
 // the word gateway, or with flags.
 func (c *cluster) gatewayAt(n int, command ...string) (port int) {

@@ -11,8 +11,11 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/tier"
 )
+
+const deployDir = "../../../deploy/"
 
 const template = "helm template bfsd deploy/helm/bfsd -n bfsd --kube-version 1.29.0 "
 
@@ -30,16 +33,16 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 
 	release := strings.Fields(d.run("bin/release/bfsd --version"))[1]
 	// The kubelet repeats a mount by itself.
-	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail,nosuid,nodev$`).FindStringSubmatch(kit.Read(t, "../mnt-bfsd.mount"))[1]
+	options := regexp.MustCompile(`(?m)^Options=(.*),retry=\d+,nofail,nosuid,nodev$`).FindStringSubmatch(kit.Read(t, deployDir+"mnt-bfsd.mount"))[1]
 	options += ",nosuid,nodev"
-	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, "../prometheus/prometheus.yml"))[1]
+	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, deployDir+"prometheus/prometheus.yml"))[1]
 	for file, want := range map[string]string{
 		"replicas.yaml":     `image: "bfsd:` + release + `"`,
 		"gateway.yaml":      "--status=0.0.0.0:" + port,
 		"volume.yaml":       "mountOptions: [" + strings.ReplaceAll(options, ",", ", ") + "]",
 		"storageclass.yaml": "mountOptions: " + options,
 	} {
-		if !strings.Contains(kit.Read(t, "../kubernetes/"+file), want) {
+		if !strings.Contains(kit.Read(t, deployDir+"kubernetes/"+file), want) {
 			t.Errorf("%s lacks %s", file, want)
 		}
 	}
@@ -91,7 +94,7 @@ func TestChartAlertsOnAMissingPod(t *testing.T) {
 	_, rule, _ := strings.Cut(d.run(template+"--set monitoring.enabled=true"), "kind: PrometheusRule\n")
 	_, rule, _ = strings.Cut(rule, "\nspec:\n")
 	rule, _, _ = strings.Cut(rule, "\n---")
-	if got, want := strings.Count(rule, "- alert:"), strings.Count(kit.Read(t, "../prometheus/alerts.yml"), "- alert:")+2; got != want {
+	if got, want := strings.Count(rule, "- alert:"), strings.Count(kit.Read(t, deployDir+"prometheus/alerts.yml"), "- alert:")+2; got != want {
 		t.Errorf("the chart has %d alerts, want %d", got, want)
 	}
 	kit.Write(t, d.path("rules.yml"), rule, 0o644)
@@ -119,10 +122,16 @@ tests:
 // Kubernetes refuses changes to many fields, and only an API server knows which.
 func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
 	tier.Long(t)
+	for _, commit := range []string{releases.Commit("0.7"), releases.Last()} { // gateways of 0.7 are Deployments
+		t.Run(commit, func(t *testing.T) { manifestsApplyOver(t, commit) })
+	}
+}
+
+func manifestsApplyOver(t *testing.T, commit string) {
 	c := newControlPlane(t)
-	for _, release := range []string{"542be88", "c4df344", "8f0212f"} {
+	for _, release := range []string{releases.Commit("0.3"), releases.Commit("0.4"), commit} {
 		prereq.History(t, release)
-		old, err := exec.Command(prereq.Program(t, "git"), "-C", "..", "archive", release, ".").Output()
+		old, err := exec.Command(prereq.Program(t, "git"), "-C", deployDir, "archive", release, ".").Output()
 		kit.Must(t, err)
 		kit.Write(t, c.path("old.tar"), string(old), 0o644)
 		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")

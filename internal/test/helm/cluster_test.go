@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 // documented returns the commands that the manual marks with a name.
 func documented(t *testing.T, name string) string {
 	t.Helper()
-	block := regexp.MustCompile("(?s)<!-- test: " + name + " -->\n```sh\n(.*?)```").FindStringSubmatch(kit.Read(t, "../../docs/kubernetes.md"))
+	block := regexp.MustCompile("(?s)<!-- test: " + name + " -->\n```sh\n(.*?)```").FindStringSubmatch(kit.Read(t, "../../../docs/kubernetes.md"))
 	if block == nil {
 		t.Fatalf("the manual has no block %q", name)
 	}

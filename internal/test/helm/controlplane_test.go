@@ -54,9 +54,12 @@ func newDesk(t *testing.T, programs ...string) *desk {
 func newDeskIn(t *testing.T, network *netns.Namespace, programs ...string) *desk {
 	t.Helper()
 	d := &desk{t: t, net: network, home: t.TempDir()}
-	deploy, err := filepath.Abs("..")
+	deploy, err := filepath.Abs(deployDir)
 	kit.Must(t, err)
 	kit.Must(t, os.Symlink(deploy, d.path("deploy")))
+	testdata, err := filepath.Abs("testdata")
+	kit.Must(t, err)
+	kit.Must(t, os.Symlink(testdata, d.path("testdata")))
 	kit.Must(t, os.MkdirAll(d.path("bin/release"), 0o755))
 	kit.Must(t, os.Symlink(testbin.Bfsd(t), d.path("bin/release/bfsd")))
 	for _, name := range programs {

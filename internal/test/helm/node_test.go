@@ -24,7 +24,7 @@ func TestTheChartRunsOnARealKubelet(t *testing.T) {
 		"helm install", "helm install --set gateway.kind=Deployment")
 	n.run(oneNode.Replace(documented(t, "keys") + documented(t, "install")))
 	n.awaitPods("ReplicaSet")
-	n.run("kubectl create -f deploy/helm/testdata/writer.yaml")
+	n.run("kubectl create -f testdata/writer.yaml")
 	n.awaitWrites()
 	if mount, _, _ := strings.Cut(n.writerLog(), "\n"); !strings.Contains(mount, "nosuid,nodev") {
 		t.Errorf("the pod has mounted %s, want nosuid,nodev", mount)
@@ -78,8 +78,8 @@ func bootNode(t *testing.T) *realNode {
 	network.RequestTimeout = 0 // the kubelet is one request
 	c := newControlPlaneIn(t, network.Namespace(), "kubelet", "kube-scheduler", "containerd", "containerd-shim-runc-v2", "ctr", "runc",
 		"cni-bridge", "cni-host-local", "cni-loopback", "busybox-static", "dnsmasq", "jq", "go")
-	n := &realNode{controlPlane: c, services: c.start("deploy/helm/testdata/services"), ended: make(chan error, 1)}
-	n.run("deploy/helm/testdata/node-files")
+	n := &realNode{controlPlane: c, services: c.start("testdata/services"), ended: make(chan error, 1)}
+	n.run("testdata/node-files")
 	guest, err := network.StartGuest(t.Context(), kernelclient.GuestOptions{
 		Kind: kernelclient.UML, MemoryMiB: 3072, Modules: []string{"overlay", "veth", "bridge", "nfsv4", "ipv6"},
 		Wrap: func(cmd *exec.Cmd) {
@@ -92,7 +92,7 @@ func bootNode(t *testing.T) *realNode {
 	t.Cleanup(func() { kit.Must(t, guest.Close()) })
 	kit.Must(t, n.net.IP(t.Context(), "route add 10.98.0.0/24 via "+guest.Address()))
 	go func() {
-		script := fmt.Sprintf("%q %q %s", n.path("deploy/helm/testdata/node"), n.home, guest.Address())
+		script := fmt.Sprintf("%q %q %s", n.path("testdata/node"), n.home, guest.Address())
 		_, err := guest.Script(t.Context(), script, &n.log, &n.log)
 		n.ended <- err
 	}()

@@ -9,10 +9,11 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/releases"
 )
 
 // beforeTheRule is release 0.5. Its dense lines stay until somebody changes them.
-const beforeTheRule = "5f76f99"
+var beforeTheRule = releases.Commit("0.5")
 
 func TestNewLinesTakeOneStepEach(t *testing.T) {
 	const root = "../../.."

@@ -34,7 +34,7 @@ func TestDeliberateBugsStillApply(t *testing.T) {
 	}
 }
 
-// One bug that does not compile stops make mutations. A check of the types costs far less than a build.
+// One bug that does not compile stops make hours/mutations. A check of the types costs far less than a build.
 func TestDeliberateBugsStillCompile(t *testing.T) {
 	tier.Long(t)
 	bugs := listedBugs(t)

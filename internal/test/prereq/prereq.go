@@ -1,4 +1,7 @@
 // Package prereq skips tests that cannot run on this machine, in a form that make test sums up in its last line.
+//
+// With BFSD_REQUIRE_ALL, a missing program or commit fails the test. CI=true cannot mean that, because
+// every fork's and packager's workflow sets it.
 package prereq
 
 import (
@@ -15,7 +18,7 @@ const Lacks = "this machine lacks "
 // unpacked holds the programs that .ci/deps takes from packages which would start a service if it installed them.
 const unpacked = "/var/cache/bfsd-tests/bin"
 
-// Program returns the path of a program. If there is none, it skips the test; with CI=true it fails it.
+// Program returns the path of a program. If there is none, it skips the test.
 func Program(t testing.TB, name string) string {
 	t.Helper()
 	for _, candidate := range []string{name, filepath.Join(unpacked, name)} {
@@ -27,14 +30,13 @@ func Program(t testing.TB, name string) string {
 	return ""
 }
 
-// Installed skips the test if err says that something is missing which make deps installs. With CI=true it fails it.
+// Installed skips the test if err says that something is missing which make deps installs.
 func Installed(t testing.TB, what string, err error) {
 	t.Helper()
 	require(t, what, "run make deps", err)
 }
 
-// History skips the test outside a git clone, or in one that lacks the commit. With CI=true it
-// fails it.
+// History skips the test outside a git clone, or in one that lacks the commit.
 func History(t testing.TB, commit string) {
 	t.Helper()
 	// The sources may have been unpacked inside another repository, which lacks this file.
@@ -47,8 +49,8 @@ func require(t testing.TB, what, advice string, err error) {
 	if err == nil {
 		return
 	}
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("%s%s: %v. With CI=true no test may skip itself for that: %s", Lacks, what, err, advice)
+	if os.Getenv("BFSD_REQUIRE_ALL") != "" {
+		t.Fatalf("%s%s: %v. With BFSD_REQUIRE_ALL no test may skip itself for that: %s", Lacks, what, err, advice)
 	}
 	Skip(t, what, err)
 }

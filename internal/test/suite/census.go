@@ -63,7 +63,7 @@ func (c census) check(tree fs.FS, out io.Writer) error {
 		fmt.Fprintln(out, " ", name)
 	}
 	if len(with[missed]) > 0 {
-		return fmt.Errorf("no tier runs these tests; skip only through package tier or prereq, and name build tags in the Makefile:\n  %s",
+		return fmt.Errorf("no tier runs these tests; skip only through package tier or prereq, and name build tags in internal/test/tiers.mk:\n  %s",
 			strings.Join(with[missed], "\n  "))
 	}
 	return nil

@@ -41,7 +41,7 @@ func TestTheReportEndsWithWhatWasLeftOut(t *testing.T) {
 {"Action":"output","Package":"bfsd/a","Test":"TestB","Output":"    a_test.go:9: this machine lacks jq\n"}
 {"Action":"skip","Package":"bfsd/a","Test":"TestA"}
 {"Action":"skip","Package":"bfsd/a","Test":"TestB"}
-{"Action":"output","Package":"bfsd/a","Test":"TestFails","Output":"    a_test.go:9: this machine lacks git: with CI=true\n"}
+{"Action":"output","Package":"bfsd/a","Test":"TestFails","Output":"    a_test.go:9: this machine lacks git: with BFSD_REQUIRE_ALL\n"}
 {"Action":"fail","Package":"bfsd/a","Test":"TestFails"}
 {"Action":"skip","Package":"bfsd/a","Test":"TestLong"}
 {"Action":"output","Package":"bfsd/a","Output":"processor time: 30.100 2.000\n"}
@@ -61,7 +61,7 @@ func TestTheReportEndsWithWhatWasLeftOut(t *testing.T) {
 }
 
 // Two cores have 480 s in four minutes. Compiling and linking the tests takes two thirds of that.
-func TestTheBudgetsFitInFourMinutes(t *testing.T) {
+func TestTheBudgetsNamePackagesAndHaveABoundedSum(t *testing.T) {
 	var sum float64
 	for pkg, seconds := range budgets {
 		sum += seconds

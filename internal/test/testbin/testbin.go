@@ -45,7 +45,7 @@ func Build(t testing.TB, v Variant) string {
 	}
 	name, cgo, args := cmp.Or(tags, "plain"), "CGO_ENABLED=0", []string{"build", "-tags", tags}
 	if v.Race {
-		name, cgo, args = name+"-race", "CGO_ENABLED=1", append(args, "-race")
+		name, cgo, args = name+"-race", "CGO_ENABLED=1", append(args, "-race", "-pgo=off") // as in tiers.mk
 	}
 	link := "-ldflags=-w" // debug information takes a third of the linker's time
 	if v.Release != "" {

@@ -48,7 +48,7 @@ func repeatingFlags(t testing.TB) string {
 		case "-tags":
 			flags += " -tags " + setting.Value
 		case "-race":
-			flags += " -race -cpu 1" // see long-race in the Makefile
+			flags += " -race -cpu 1" // see ONE_THREAD in internal/test/tiers.mk
 		}
 	}
 	return flags

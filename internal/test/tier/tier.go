@@ -1,6 +1,6 @@
 // Package tier divides the tests between make test, make test-long and make test-hours. They set
 // BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier,
-// unless its package is no part of the product (TOOLS in the Makefile).
+// unless its package is no part of the product (TOOLS in internal/test/tiers.mk).
 //
 // make test-long selects each test whose function calls Long, Slow or Pick, so it must call
 // these itself, not through a helper. make test-hours runs all tests, and its brief form those that

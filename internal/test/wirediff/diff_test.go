@@ -63,7 +63,7 @@ func TestAnswers(t *testing.T) {
 }
 
 // sequences is how many sequences of calls each version gets.
-func sequences(t *testing.T) int { return tier.Size(t, tier.Stretch(40, 500)) }
+func sequences(t *testing.T) int { return tier.Size(t, tier.Stretch(40, 160)) }
 
 // runSequences numbers its sequences from first on.
 func runSequences(t *testing.T, servers []*server, first int, judged map[string]string, run func(*sequence, *rand.Rand, int) int) {

@@ -3,7 +3,7 @@
 // (simnet), the disks of the stores (crashdisk) and the clock. Keys and chains are real files.
 //
 // Without options it is a user's cluster, on machines as unkind as real ones (hardware.go). It has
-// no faults unless a test causes them, as those of replica/world do.
+// no faults unless a test causes them, as those of internal/test/worlds do.
 //
 // Time comes from testing/synctest: it passes only while all goroutines wait. So processors are
 // infinitely fast, a timeout costs nothing, and a busy machine makes no call late. The alternative,

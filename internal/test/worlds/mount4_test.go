@@ -1,4 +1,4 @@
-package world
+package worlds
 
 import (
 	"context"
@@ -33,6 +33,10 @@ func (w *life) newMount4(g *world.Gateway) *mount4 {
 }
 
 func (m *mount4) String() string { return "NFS 4.2 at " + m.gateway.Name }
+
+func (m *mount4) become(uid uint32) { m.uid = uid }
+
+func (m *mount4) reorderings() int64 { return m.disorders.Load() }
 
 // walk returns the operations that lead to a path, and then some more.
 func (m *mount4) walk(to string, then ...op) []op {
@@ -213,22 +217,44 @@ func (f *file4) read(ctx context.Context, size int) (data []byte, changed stamp,
 	return data, changed, err
 }
 
-// write asks for no stability, like a write from the page cache. bfsd must promise it anyway.
 func (f *file4) write(ctx context.Context, data []byte) (before, after stamp, err error) {
+	count, after, err := f.writeUnstable(ctx, 0, data)
+	if err == nil && count != len(data) {
+		err = fmt.Errorf("a write of %d bytes gets the count %d", len(data), count)
+	}
+	return untold, after, err
+}
+
+func (f *file4) writeAt(ctx context.Context, offset int, data []byte) (int, error) {
+	count, _, err := f.writeUnstable(ctx, offset, data)
+	return count, err
+}
+
+// writeUnstable asks for no stability, like a write from the page cache. bfsd must promise it anyway.
+func (f *file4) writeUnstable(ctx context.Context, offset int, data []byte) (count int, after stamp, err error) {
 	err = f.session.inSlot(ctx, func(l *slot) error {
-		write := &nfsv4.NfsArgop4_OP_WRITE{Opwrite: nfsv4.Write4args{Stateid: f.state, Stable: nfsv4.UNSTABLE4, Data: data}}
+		write := &nfsv4.NfsArgop4_OP_WRITE{Opwrite: nfsv4.Write4args{Stateid: f.state, Offset: uint64(offset), Stable: nfsv4.UNSTABLE4, Data: data}}
 		res, err := f.session.sequence(ctx, l, f.put, write, getMtime)
 		if err != nil {
 			return err
 		}
 		got := res[1].(*nfsv4.NfsResop4_OP_WRITE).Opwrite.(*nfsv4.Write4res_NFS4_OK).Resok4
-		if int(got.Count) != len(data) || got.Committed != nfsv4.FILE_SYNC4 {
+		if got.Committed != nfsv4.FILE_SYNC4 {
 			return fmt.Errorf("a write of %d bytes gets %+v", len(data), got)
 		}
+		count = int(got.Count)
 		after, err = mtimeIn(res)
 		return err
 	})
-	return untold, after, err
+	return count, after, err
+}
+
+func (f *file4) truncate(ctx context.Context) error {
+	empty := nfsv4.Fattr4{Attrmask: []uint32{1 << nfsv4.FATTR4_SIZE}, AttrVals: make([]byte, 8)}
+	return f.session.inSlot(ctx, func(l *slot) error {
+		_, err := f.session.sequence(ctx, l, f.put, &nfsv4.NfsArgop4_OP_SETATTR{Opsetattr: nfsv4.Setattr4args{Stateid: f.state, ObjAttributes: empty}})
+		return err
+	})
 }
 
 // copyFrom copies the beginning of a file. The server may copy less than it is asked for.

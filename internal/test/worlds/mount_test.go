@@ -1,4 +1,4 @@
-package world
+package worlds
 
 import (
 	"context"
@@ -24,12 +24,19 @@ type mount interface {
 	rename(ctx context.Context, fromDir, fromName, dir, name string) error
 	link(ctx context.Context, from, dir, name string) error
 	open(ctx context.Context, r register) (f openFile, changed stamp, err error)
+	// become sets the user of all later calls. None may be in flight.
+	become(uid uint32)
+	// reorderings rises whenever calls may have left in another order than they were made in.
+	reorderings() int64
 }
 
-// openFile reads and writes the beginning of a file. It belongs to one goroutine.
+// openFile reads and writes the beginning of a file. Only writeAt is safe for concurrent use.
 type openFile interface {
 	read(ctx context.Context, size int) (data []byte, changed stamp, err error)
 	write(ctx context.Context, data []byte) (before, after stamp, err error)
+	// writeAt is one WRITE, whose count may be short.
+	writeAt(ctx context.Context, offset int, data []byte) (count int, err error)
+	truncate(ctx context.Context) error
 	close(ctx context.Context) error
 }
 
@@ -54,6 +61,10 @@ func newMount3(g *world.Gateway) *mount3 {
 }
 
 func (m *mount3) String() string { return "NFS 3 at " + m.gateway.Name }
+
+func (m *mount3) become(uid uint32) { m.client = m.client.As(uid, uid) }
+
+func (*mount3) reorderings() int64 { return 0 }
 
 func (m *mount3) list(ctx context.Context, dir string) (map[string]int, error) {
 	found, err := m.client.Walk(ctx, m.root, dir)
@@ -165,6 +176,19 @@ func (f file3) write(ctx context.Context, data []byte) (before, after stamp, err
 		return untold, untold, err
 	}
 	return stampOf(res.Wcc.Before.Mtime), stampOf(res.Wcc.After.Mtime), nil
+}
+
+func (f file3) writeAt(ctx context.Context, offset int, data []byte) (int, error) {
+	res, err := f.client.Write(ctx, f.handle, uint64(offset), data, nfs3.Unstable)
+	if err != nil {
+		return 0, err
+	}
+	return int(res.Count), nil
+}
+
+func (f file3) truncate(ctx context.Context) error {
+	_, err := f.client.SetAttr(ctx, f.handle, nfs3.Sattr{Size: new(uint64)}, nil)
+	return err
 }
 
 func (file3) close(context.Context) error { return nil }

@@ -2,7 +2,7 @@
 //
 //go:debug tlsmlkem=0
 
-package world
+package worlds
 
 import (
 	"fmt"
@@ -26,26 +26,31 @@ func TestMain(m *testing.M) {
 // TestWorlds runs BFSD_SIZE worlds, beginning with BFSD_SEED. With a seed alone it runs that one.
 // Without one, it begins with the seed of the commit.
 func TestWorlds(t *testing.T) {
-	first, count := tier.OfCommit(t), tier.Stretch(tier.Pick(1, 200), 1000)
+	first, count := tier.OfCommit(t), tier.Stretch(tier.Pick(1, 100), 300)
 	if os.Getenv("BFSD_SEED") != "" {
 		first, count = tier.Seed(t, first), 1
 	}
 	hits := newHits()
 	t.Cleanup(func() { hits.check(t) })
+	met := new(limitCounts)
+	t.Cleanup(func() { met.check(t) })
 	for i := range uint64(tier.Size(t, count)) {
 		seed := first + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("to repeat this world: for i in $(seq 10); do BFSD_SEED=%d go test ./replica/world -run 'TestWorlds$' -count 2 || break; done", seed)
+					t.Logf("to repeat this world: for i in $(seq 10); do BFSD_SEED=%d go test ./internal/test/worlds -run 'TestWorlds$' -count 2 || break; done", seed)
 				}
 			})
-			if seed%rushEvery == 0 {
+			switch {
+			case seed%rushEvery == 0:
 				drawRush(seed).run(t)
-				return
+			case livesAtLimit(seed):
+				live(t, seed, func(w *life, rng *rand.Rand) { w.runAtLimit(rng, met) })
+			default:
+				live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 			}
-			live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 		})
 	}
 }

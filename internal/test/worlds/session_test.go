@@ -1,4 +1,4 @@
-package world
+package worlds
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ type (
 )
 
 const (
-	sessionSlots = slots + 2 // the clerk and the editor have one, too
+	sessionSlots = burstMax + 2 // no call of a burst waits for the clerk or for another writer's check
 
 	// retryAfter is the pause before a new connection, and after NFS4ERR_DELAY.
 	retryAfter = 100 * time.Millisecond
@@ -43,6 +43,8 @@ type session struct {
 	slots     chan *slot    // the idle ones
 	restarted atomic.Bool   // the next call must make a new session first
 	trap      chan func()   // see loseReply
+	uid       uint32        // of all calls
+	disorders atomic.Int64  // see mount.reorderings
 
 	// Only the holder of all slots changes these.
 	clientID uint64
@@ -81,7 +83,11 @@ func (s *session) inSlot(ctx context.Context, do func(*slot) error) error {
 			return err
 		}
 		defer func() { s.slots <- l }()
-		return do(l)
+		err = do(l)
+		if refused(err, nfsv4.NFS4ERR_DELAY) {
+			s.disorders.Add(1)
+		}
+		return err
 	})
 }
 
@@ -117,6 +123,7 @@ func (s *session) takeSlot(ctx context.Context) (*slot, error) {
 
 // recover needs the turn.
 func (s *session) recover(ctx context.Context) error {
+	defer s.disorders.Add(1)
 	var all [sessionSlots]*slot
 	for i := range all {
 		all[i] = <-s.slots
@@ -276,7 +283,7 @@ func (s *session) loseReply(within time.Duration, fail func()) {
 }
 
 func (s *session) send(ctx context.Context, args []byte) (*nfsv4.Compound4res, error) {
-	call := rpc.Call{Prog: 100003, Vers: 4, Proc: 1, Cred: rpc.Credential{Flavor: rpc.AuthSys}}
+	call := rpc.Call{Prog: 100003, Vers: 4, Proc: 1, Cred: rpc.Credential{Flavor: rpc.AuthSys, UID: s.uid, GID: s.uid}}
 	for {
 		var reply []byte
 		conn, err := s.connect(ctx)
@@ -291,6 +298,7 @@ func (s *session) send(ctx context.Context, args []byte) (*nfsv4.Compound4res, e
 		if ctx.Err() != nil {
 			return nil, err
 		}
+		s.disorders.Add(1)
 		s.drop(conn)
 		time.Sleep(retryAfter)
 	}
@@ -301,6 +309,7 @@ func (s *session) connect(ctx context.Context) (*rpc.Client, error) {
 	if conn := s.current(); conn != nil {
 		return conn, nil
 	}
+	defer s.disorders.Add(1)
 	nc, err := s.gateway.Machine.Start().Dial(ctx, s.gateway.NFS)
 	if err != nil {
 		return nil, err

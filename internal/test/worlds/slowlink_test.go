@@ -1,4 +1,4 @@
-package world
+package worlds
 
 import (
 	"fmt"
@@ -17,7 +17,8 @@ func TestAStateTransferOverASlowLine(t *testing.T) {
 }
 
 // Primaries end, so that new views ask for newer states, and the replica itself is killed. None of
-// that may make it begin again.
+// that may make it begin again. The limit includes up to 4 s for the 64 empty requests before the
+// gateway's first change (files.TestTheFirstBarrierCostsOneRequestForEachSlot).
 func TestAnInterruptedStateTransfer(t *testing.T) {
 	tier.Long(t)
 	transfer{size: 4 << 20, downlink: 500e3, interval: 32, pause: 100 * time.Millisecond, slower: 2.5, kills: 4}.run(t)

@@ -1,4 +1,4 @@
-package world
+package worlds
 
 import (
 	"context"
@@ -41,6 +41,7 @@ func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	switch {
 	case seed%31 == 14: // they cost three times as much
 		o.Replicas = 7
+	case livesAtLimit(seed): // it has no readers, and its Go program needs the third key
 	case seed%13 == 5:
 		o.Crowded = true
 	case seed%13 == 8:
@@ -109,24 +110,18 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 		w.checkService(clerk)
 	}
 	editor := w.newEditor(clerk, hits)
-	calls, abandon := context.WithCancel(w.T.Context())
-	var users sync.WaitGroup
-	defer users.Wait()
-	defer abandon()
-	enough := make(chan struct{})
-	use := func(pause time.Duration, step func(context.Context, *rand.Rand) error) {
-		own := fork(rng)
-		users.Go(func() { w.use(calls, enough, own, pause, step) })
-	}
-	use(time.Second, clerk.step)
-	use(500*time.Millisecond, func(ctx context.Context, rng *rand.Rand) error { return editor.step(ctx, rng, &users) })
+	users := w.newUserGroup()
+	defer users.abandon()
+	users.add(fork(rng), time.Second, clerk.step)
+	users.add(fork(rng), 500*time.Millisecond, func(ctx context.Context, rng *rand.Rand) error { return editor.step(ctx, rng, &users.running) })
 	for _, r := range editor.readers {
-		use(world.Span(rng, 50*time.Millisecond, 400*time.Millisecond), r.step) // some let their leases end
+		pause := world.Span(rng, 50*time.Millisecond, 400*time.Millisecond) // some let their leases end
+		users.add(fork(rng), pause, r.step)
 	}
 	for _, mount := range w.mounts {
 		pause := world.Span(rng, 200*time.Millisecond, 2*time.Second)
 		for range slots {
-			use(pause, func(ctx context.Context, rng *rand.Rand) error { return registers.step(ctx, mount, rng) })
+			users.add(fork(rng), pause, func(ctx context.Context, rng *rand.Rand) error { return registers.step(ctx, mount, rng) })
 		}
 	}
 	if !w.hurried() {
@@ -134,28 +129,57 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	}
 	restorePrimary()
 	streamer := w.newStreamer()
-	use(time.Second, streamer.step)
+	users.add(fork(rng), time.Second, streamer.step)
 	impatient := rand.New(rand.NewPCG(w.Options.Seed, 2))
 	quitter := w.newQuitter(w.Gateways[impatient.IntN(len(w.Gateways))], "counter")
-	users.Go(func() { w.use(calls, enough, impatient, 500*time.Millisecond, quitter.step) })
-	w.harm(rng)
-	w.Tracef("the last fault has ended")
-	time.Sleep(world.Span(rng, time.Millisecond, 500*time.Millisecond))
-	close(enough)
-	patient := time.AfterFunc(patience, func() {
-		w.failf("calls do not end within %v after the last fault", patience)
-		abandon()
-	})
-	defer patient.Stop()
-	users.Wait()
-	for _, mount := range w.mounts {
-		w.Must(registers.readAll(calls, mount))
-	}
-	patient.Stop()
+	users.add(impatient, 500*time.Millisecond, quitter.step)
+	users.runThroughFaults(rng, registers.readAll)
 	w.Must(streamer.check(w.Context(), w.mounts[0], len(streamer.content)))
 	w.Must(clerk.verify(w.Context()))
 	w.awaitEqual()
 	w.Must(quitter.check(w.Context()))
+}
+
+// userGroup runs a world's users, each in a goroutine.
+type userGroup struct {
+	w       *life
+	calls   context.Context
+	cancel  context.CancelFunc
+	enough  chan struct{} // closed when no step may begin any more
+	running sync.WaitGroup
+}
+
+func (w *life) newUserGroup() *userGroup {
+	calls, cancel := context.WithCancel(w.T.Context())
+	return &userGroup{w: w, calls: calls, cancel: cancel, enough: make(chan struct{})}
+}
+
+// add starts a user, with a mean pause between its steps.
+func (g *userGroup) add(rng *rand.Rand, pause time.Duration, step func(context.Context, *rand.Rand) error) {
+	g.running.Go(func() { g.w.use(g.calls, g.enough, rng, pause, step) })
+}
+
+func (g *userGroup) abandon() {
+	g.cancel()
+	g.running.Wait()
+}
+
+// runThroughFaults returns when the faults, the users' steps and a last look by each mount have ended.
+func (g *userGroup) runThroughFaults(rng *rand.Rand, lastLook func(context.Context, mount) error) {
+	w := g.w
+	w.harm(rng)
+	w.Tracef("the last fault has ended")
+	time.Sleep(world.Span(rng, time.Millisecond, 500*time.Millisecond))
+	close(g.enough)
+	patient := time.AfterFunc(patience, func() {
+		w.failf("calls do not end within %v after the last fault", patience)
+		g.cancel()
+	})
+	defer patient.Stop()
+	g.running.Wait()
+	for _, mount := range w.mounts {
+		w.Must(lastLook(g.calls, mount))
+	}
 }
 
 // use takes steps until it is enough, most of them when a fault begins or ends.

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"math"
 	"net/netip"
+	"slices"
 
 	"bfsd/nfs/rpc"
 )
@@ -68,8 +69,9 @@ func part(o Object, m mode, offset, length uint64) claim {
 // all would slow down programs that run side by side.
 type Claims struct {
 	list     []claim
-	byHandle bool // the call changes a file, opens it for that, or unlocks it
-	unlinks  bool // the call removes, replaces or truncates a file that it knows by name
+	write    *pendingWrite // may be nil
+	byHandle bool          // the call changes a file, opens it for that, or unlocks it
+	unlinks  bool          // the call removes, replaces or truncates a file that it knows by name
 }
 
 // Claimant is a decoded call (rpc.Call.Decoded) that knows its claims.
@@ -77,6 +79,7 @@ type Claimant interface{ Claims() Claims }
 
 // Write claims a range of a file. A length of 0 reaches to the end.
 func (c *Claims) Write(file Object, offset, length uint64) {
+	c.list = slices.Grow(c.list, 2) // Claims.of adds one
 	c.list = append(c.list, part(file, exclusive, offset, length))
 	c.byHandle = true
 }

@@ -11,9 +11,11 @@ package order
 import (
 	"container/list"
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"bfsd/nfs/rpc"
@@ -27,10 +29,14 @@ type Queue struct {
 	// Barrier, unless nil, waits for the changes that have ended without a result (nfs.BarrierBackend).
 	Barrier func(context.Context) error
 
+	writes pipelines
+
 	mu      sync.Mutex
 	entered uint64               // turns so far
 	turns   list.List            // of *Turn, oldest first
 	held    map[Object][]holding // oldest first; no list is empty
+
+	refusals map[rightKey]refusal
 }
 
 type holding struct {
@@ -45,8 +51,11 @@ type Turn struct {
 	machine netip.Addr
 	arrived time.Time
 	claims  []claim
+	write   *pendingWrite // nil if the call has none, or it has ended
 	element *list.Element
-	ended   chan struct{}
+	ended   chan struct{} // nil until blocker returns this turn; set under Queue.mu
+	failed  atomic.Bool   // see FailSuccessors
+	waited  bool          // for another call, and has made no change since
 }
 
 // Enter gives a call its turn, or nil if it claims nothing. It does not block, so that
@@ -62,8 +71,12 @@ func (q *Queue) Enter(call *rpc.Call, claims Claims) *Turn {
 		q.held = make(map[Object][]holding)
 	}
 	q.entered++
-	t := &Turn{queue: q, number: q.entered, machine: machineOf(call), arrived: time.Now(), claims: all, ended: make(chan struct{})}
+	t := &Turn{queue: q, number: q.entered, machine: machineOf(call), arrived: time.Now(), claims: all}
 	t.element = q.turns.PushBack(t)
+	if claims.write != nil {
+		t.write = claims.write
+		q.writes.enter(t.write, userOf(call))
+	}
 	for _, c := range all {
 		if c.mode == exclusive || c.mode == shared {
 			q.held[c.object] = append(q.held[c.object], holding{c, t})
@@ -89,6 +102,9 @@ func (t *Turn) Wait(ctx context.Context) error {
 			return err
 		}
 	}
+	if t.failed.Load() {
+		return errors.New("the outcome of an earlier call is unknown")
+	}
 	if t.queue.Barrier == nil {
 		return nil
 	}
@@ -106,6 +122,7 @@ func (t *Turn) WaitFor(ctx context.Context, file Object) error {
 // wait looks again after each call, because a cancelled one ends before its predecessors.
 func (t *Turn) wait(ctx context.Context, c claim) error {
 	for before := t.blocker(c); before != nil; before = t.blocker(c) {
+		t.waited = true
 		select {
 		case <-before.ended:
 		case <-ctx.Done():
@@ -127,6 +144,9 @@ func (t *Turn) blocker(c claim) *Turn {
 		case c.mode == afterOverdue && !t.findsOverdue(h.turn):
 		case c.mode == afterOwn && h.turn.machine != t.machine:
 		default:
+			if h.turn.ended == nil {
+				h.turn.ended = make(chan struct{})
+			}
 			return h.turn
 		}
 	}
@@ -146,11 +166,27 @@ func (t *Turn) BehindOverdue() bool {
 	return t.findsOverdue(t.queue.turns.Front().Value.(*Turn))
 }
 
+// FailSuccessors makes Wait fail for the later calls so far that claim the same object as this one's
+// first claim. It must precede End.
+func (t *Turn) FailSuccessors() {
+	if t == nil {
+		return
+	}
+	t.queue.mu.Lock()
+	defer t.queue.mu.Unlock()
+	for _, h := range t.queue.held[t.claims[0].object] {
+		if h.turn.number > t.number {
+			h.turn.failed.Store(true)
+		}
+	}
+}
+
 // End releases the claims.
 func (t *Turn) End() {
 	if t == nil {
 		return
 	}
+	t.endWrite()
 	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -163,5 +199,7 @@ func (t *Turn) End() {
 			q.held[c.object] = rest
 		}
 	}
-	close(t.ended)
+	if t.ended != nil {
+		close(t.ended)
+	}
 }

@@ -23,7 +23,7 @@ func Version3(call *rpc.Call) (c Claims) {
 	case *nfs3.SetAttrArgs:
 		c.SetAttr(File(a.Object))
 	case *nfs3.WriteArgs:
-		c.Write(File(a.File), a.Offset, uint64(a.Count))
+		c.Data(File(a.File), a.Offset, len(a.Data))
 	case *nfs3.CreateArgs:
 		if Truncates(a) {
 			c.Unlink(entry(a.Where))

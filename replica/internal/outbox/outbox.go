@@ -32,16 +32,17 @@ type Outbox struct {
 
 	store *store.Store // nil: durability memory
 	send  func(to wire.Principal, frame []byte)
-	fail  func(error)           // called once if the log cannot be written; nothing is sent after that
-	watch func() (ended func()) // called before a commit; ended after it
+	fail  func(error) // called once if the log cannot be written; nothing is sent after that
+	watch Watch
 
-	current  departures                // gathered since the last flush
-	due      bool                      // current has records for which frames must wait
-	awaited  atomic.Bool               // Synced will get a value
-	uncut    int                       // bytes of the records in the store's open group
-	syncTime atomic.Int64              // of the last commit
-	inFlight atomic.Int64              // flushes not sent yet
-	oldest   atomic.Pointer[time.Time] // when the first of the records being committed was flushed; nil: none are
+	current  departures   // gathered since the last flush
+	due      bool         // current has records for which frames must wait
+	awaited  atomic.Bool  // Synced will get a value
+	uncut    int          // bytes of the records in the store's open group
+	syncTime atomic.Int64 // of the last commit
+	inFlight atomic.Int64 // flushes not sent yet
+	oldest   atomic.Int64 // when the first of the records being committed was flushed; 0: none are
+	started  time.Time
 
 	mu     sync.Mutex
 	wake   sync.Cond
@@ -51,13 +52,16 @@ type Outbox struct {
 	done   chan struct{}
 }
 
+// Watch is called before a commit, and ended after it.
+type Watch func() (ended func(took time.Duration))
+
 // departures are frames that leave together, after a group of records is durable.
 type departures struct {
 	group   *store.Group // nil: no records
 	frames  []departure
 	then    []func() // run after the frames
 	bytes   int      // of the records and frames
-	flushed time.Time
+	flushed time.Duration
 }
 
 // outboxFlushes and outboxBytes bound what waits for the disk. At either limit the loop blocks, and
@@ -73,8 +77,9 @@ const lazyBytes = outboxBytes / 4
 
 // New starts an outbox, which the caller must close before s. s and watch may be nil. send and fail
 // run on the event loop or on the outbox's goroutine, and watch on the latter.
-func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), watch func() (ended func())) *Outbox {
+func New(s *store.Store, send func(wire.Principal, []byte), fail func(error), watch Watch) *Outbox {
 	o := &Outbox{Synced: make(chan struct{}, 1), store: s, send: send, fail: fail, watch: watch, done: make(chan struct{})}
+	o.started = time.Now()
 	o.wake.L = &o.mu
 	if s == nil {
 		close(o.done)
@@ -167,7 +172,8 @@ func (o *Outbox) Flush() {
 		}
 		o.uncut = 0
 	}
-	o.current, o.due = departures{}, false
+	o.current, o.due = departures{frames: d.frames[:0]}, false
+	defer clear(d.frames)
 	if d.group == nil && len(d.frames) == 0 && len(d.then) == 0 {
 		return
 	}
@@ -176,8 +182,9 @@ func (o *Outbox) Flush() {
 		return
 	}
 	o.inFlight.Add(1)
+	d.frames = append([]departure(nil), d.frames...) // the loop keeps its array
 	if d.group != nil {
-		d.bytes, d.flushed = d.bytes+d.group.Size(), time.Now()
+		d.bytes, d.flushed = d.bytes+d.group.Size(), o.now()
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -192,8 +199,11 @@ func (o *Outbox) Flush() {
 // run commits and sends until the outbox is closed and drained, or the disk fails.
 func (o *Outbox) run() {
 	defer close(o.done)
+	var taken []departures
+	var groups []*store.Group
 	for {
-		batch := o.next()
+		taken = o.next(taken)
+		batch := taken
 		if len(batch) == 0 {
 			return
 		}
@@ -206,18 +216,16 @@ func (o *Outbox) run() {
 			o.inFlight.Add(-1)
 			batch = batch[1:]
 		}
-		var groups []*store.Group
 		for _, d := range batch {
 			if d.group != nil {
 				groups = append(groups, d.group)
 			}
 		}
 		if len(batch) > 0 {
-			flushed := batch[0].flushed
-			o.oldest.Store(&flushed)
+			o.oldest.Store(int64(batch[0].flushed))
 		}
 		err := o.commit(groups)
-		o.oldest.Store(nil)
+		o.oldest.Store(0)
 		if err != nil {
 			o.fail(err)
 			o.mu.Lock()
@@ -235,30 +243,37 @@ func (o *Outbox) run() {
 		o.wake.Broadcast()
 		o.mu.Unlock()
 		o.store.Uncache(groups...)
+		clear(groups)
+		groups = groups[:0]
 	}
 }
 
 // Unsynced is how long records have been waiting for the disk; 0: none are. It is safe on any
 // goroutine.
 func (o *Outbox) Unsynced() time.Duration {
-	if since := o.oldest.Load(); since != nil {
-		return time.Since(*since)
+	if since := o.oldest.Load(); since != 0 {
+		return o.now() - time.Duration(since)
 	}
 	return 0
 }
 
+// now is never 0.
+func (o *Outbox) now() time.Duration { return 1 + time.Since(o.started) }
+
 // SyncTime is how long the last commit took. It is safe on any goroutine.
 func (o *Outbox) SyncTime() time.Duration { return time.Duration(o.syncTime.Load()) }
 
-// next waits for departures and takes them all; none: the outbox is closed.
-func (o *Outbox) next() []departures {
+// next waits for departures and takes them all; none: the outbox is closed. The queue reuses its last
+// result.
+func (o *Outbox) next(last []departures) []departures {
+	clear(last)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.queue) == 0 && !o.closed {
 		o.wake.Wait()
 	}
 	batch := o.queue
-	o.queue = nil
+	o.queue = last[:0]
 	o.wake.Broadcast()
 	return batch
 }
@@ -270,12 +285,16 @@ func (o *Outbox) commit(groups []*store.Group) error {
 	// During a sync, a process with a single processor (internal/base/goruntime) does hardly anything else.
 	// So the links send first what they have.
 	runtime.Gosched()
+	ended := func(time.Duration) {}
 	if o.watch != nil {
-		defer o.watch()()
+		ended = o.watch()
 	}
-	began := time.Now()
-	defer func() { o.syncTime.Store(int64(time.Since(began))) }()
-	return o.store.Commit(groups...)
+	began := o.now()
+	err := o.store.Commit(groups...)
+	took := o.now() - began
+	o.syncTime.Store(int64(took))
+	ended(took)
+	return err
 }
 
 func (o *Outbox) depart(d departures) {

@@ -117,6 +117,19 @@ function size(bytes) {
   return `${(bytes / 2 ** (10 * unit)).toFixed(unit ? 1 : 0)} ${units[unit]}`;
 }
 
+function showBusiest({ busiest }) {
+  const rows = [...busiest?.rows ?? []], body = byId("busiest");
+  if (busiest && Object.values(busiest.others).some(Boolean)) rows.push({ gateway: "(others)", ...busiest.others });
+  body.replaceChildren();
+  for (const r of rows) {
+    const row = el(body, "tr");
+    for (const name of [r.gateway, r.machine || "-"]) el(row, "td", {}, name.replace(/\p{C}/gu, "?")); // some would reverse the text
+    for (const calls of [r.changes, r.locks, r.reads]) el(row, "td", { class: "number" }, calls.toFixed(1));
+    for (const bytes of [r.written_bytes, r.read_bytes]) el(row, "td", { class: "number" }, size(bytes));
+  }
+  if (!rows.length) el(el(body, "tr"), "td", { colspan: 7 }, busiest ? "none" : "unknown: too few replicas give their counts");
+}
+
 function showSnapshots(picture) {
   const snapshots = picture.snapshots || [], body = byId("snapshots");
   body.replaceChildren();
@@ -181,6 +194,7 @@ function show(picture) {
   showFindings(picture);
   showReplicas(picture);
   showGateways(picture);
+  showBusiest(picture);
   drawFlow(picture);
   showLoad(picture);
   showSnapshots(picture);

@@ -1,7 +1,7 @@
 # Run random I/O with self-describing blocks (fio), and the file system stressors of stress-ng with verification.
 cd "$dir"
 for program in fio stress-ng; do
-	command -v "$program" >/dev/null || { echo "install $program (make programs does)"; exit 1; }
+	command -v "$program" >/dev/null || { echo "install $program (make hours/programs does)"; exit 1; }
 done
 for io in "psync randrw 512-64k" "psync randwrite 300-9000" "mmap randrw 4k" "libaio rw 128k"; do
 	set -- $io

@@ -1,0 +1,121 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/term"
+
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/server/activity"
+	"bfsd/internal/server/statuspage"
+)
+
+type topCmd struct {
+	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	JSON    bool          `name:"json" help:"Print one JSON object instead of a table."`
+	Timeout time.Duration `default:"2s" help:"How long to wait for a replica's answer."`
+}
+
+func (topCmd) Help() string {
+	return `Shows the calls and bytes a second that have reached the replicas in the last five seconds, the busiest machine first. Reads from a cache do not count. The machine - stands for a front end's own calls, a command or a Go program. It refreshes on a terminal until Ctrl-C, and otherwise prints once.
+It asks the status addresses, and needs no key. f faulty replicas can neither hide a machine nor accuse one. Exit code 4: fewer than 2f+1 replicas give their counts.`
+}
+
+func (c topCmd) Run(p *process) error {
+	if c.Timeout <= 0 {
+		return errNoTimeout
+	}
+	observer, err := doctor.Observe(c.Config)
+	if err != nil {
+		return err
+	}
+	if isTerminal(p.stdout) && !c.JSON {
+		return c.watch(p, observer)
+	}
+	top, err := c.ask(p, observer)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		return p.printJSON(top)
+	}
+	_, err = io.WriteString(p.stdout, c.table(top))
+	return err
+}
+
+func (c topCmd) ask(p *process, observer *doctor.Observer) (statuspage.Top, error) {
+	cluster, top, ok := observer.Top(p.ctx, c.Timeout)
+	if ok || p.ctx.Err() != nil {
+		return top, p.ctx.Err()
+	}
+	return top, exit.With(exit.NoQuorum, fmt.Errorf("%d of %d replicas give their counts, %d are needed:\n%s\nFor advice: bfsd doctor --config %s",
+		cluster.N()-len(top.Missing), cluster.N(), cluster.Quorum(), strings.Join(top.Missing, "\n"), terminal.Quote(c.Config)))
+}
+
+// watch redraws the terminal until the process is told to stop. It outlasts an outage.
+func (c topCmd) watch(p *process, observer *doctor.Observer) error {
+	again := time.Tick(time.Second)
+	for {
+		screen := c.screen(p, observer)
+		select {
+		case <-p.ctx.Done():
+			return nil // the last table stays
+		default:
+		}
+		_, err := fmt.Fprintf(p.stdout, "%s%s; Ctrl-C ends this\n\n%s", clearScreen, time.Now().Format(time.TimeOnly), screen)
+		if err != nil {
+			return err
+		}
+		select {
+		case <-again:
+		case <-p.ctx.Done():
+			return nil
+		}
+	}
+}
+
+// screen returns as many rows as fit, since the busiest would scroll away first.
+func (c topCmd) screen(p *process, observer *doctor.Observer) string {
+	top, err := c.ask(p, observer)
+	if err != nil {
+		return err.Error() + "\n"
+	}
+	_, height, _ := term.GetSize(int(p.stdout.(*os.File).Fd()))
+	if height > 0 {
+		otherLines := 10 + 2*len(top.Missing) // reasons and advice may wrap
+		top.Rates = top.First(max(1, height-otherLines))
+	}
+	return c.table(top)
+}
+
+func (c topCmd) table(top statuspage.Top) string {
+	var out strings.Builder
+	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
+	row := func(gateway, machine string, n activity.Counts) {
+		fmt.Fprintf(w, "%s\t%s\t%.1f\t%.1f\t%.1f\t%s\t%s\n", gateway, machine, n.Changes, n.Locks, n.Reads,
+			terminal.Size(uint64(n.WrittenBytes)), terminal.Size(uint64(n.ReadBytes)))
+	}
+	fmt.Fprintln(w, "GATEWAY\tMACHINE\tCHANGES/s\tLOCKS/s\tREADS/s\tWRITTEN/s\tREAD/s")
+	for _, r := range top.Rows {
+		row(shownText(r.Gateway), shownPath(cmp.Or(r.Machine, "-")), r.Counts)
+	}
+	if top.Others != (activity.Counts{}) {
+		row("(others)", "-", top.Others)
+	}
+	_ = w.Flush() // a Builder does not fail
+	out.WriteString("\n")
+	for _, reason := range top.Missing {
+		fmt.Fprintf(&out, "Without %s\n", reason)
+	}
+	fmt.Fprintf(&out, "For users: bfsd log --summary --since 5m --config %s\n", terminal.Quote(c.Config))
+	fmt.Fprintf(&out, "For locked files: bfsd lock list --config %s\n", terminal.Quote(c.Config))
+	return out.String()
+}

@@ -1,0 +1,104 @@
+package inodes
+
+import (
+	"slices"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/core/fsop"
+)
+
+// Many programs save a file by truncating it and writing it anew. On a full file system the
+// truncation may make nothing available: a snapshot holds the pages, or removals have pushed the
+// use beyond the limit. So the state lists the latest such truncations, and lets these files grow
+// back beyond the limit. Quotas still apply.
+//
+// The list is one pair, oldest first. An entry may outlive its file, whose number is never reused.
+
+const (
+	truncationLen  = 5 * 8
+	truncationsMax = 100
+
+	// regrowTime covers a save. A log that is emptied must not push the use beyond the limit days later.
+	regrowTime = uint64(600e9) // ten minutes
+	// regrowPart is the fraction of the limit that files may add by growing back. It leaves half
+	// of the margin to allocated files (marginPart).
+	regrowPart = 64
+)
+
+type truncation struct {
+	ino    uint64
+	at     uint64 // the state's time
+	used   uint64 // the file's charge before
+	held   uint64 // what snapshots have taken over, in bytes
+	margin uint64 // how far beyond the limit the use may grow, in bytes
+}
+
+func (c *truncation) fields() []*uint64 { return []*uint64{&c.ino, &c.at, &c.used, &c.held, &c.margin} }
+
+// truncations returns the entries that have not expired, and the index of a file's, or -1.
+func (v View) truncations(ino uint64) (list []truncation, index int) {
+	b, _ := v.Get(layout.TruncationsKey)
+	for record := range slices.Chunk(b, truncationLen) {
+		var c truncation
+		if layout.ParseNumbers(record, c.fields()...) && uint64(v.State.Last) < c.at+regrowTime {
+			list = append(list, c)
+		}
+	}
+	return list, slices.IndexFunc(list, func(c truncation) bool { return c.ino == ino })
+}
+
+// noteTruncation lists a file that might not grow back otherwise. It gets the file's charge and
+// the file system's use before the truncation.
+func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
+	s, lost := t.State, charge-n.Used
+	spare := uint64(0)
+	if s.Held > 0 { // other truncated files may need what is available now
+		spare = s.Limit() / shrunkPart
+	}
+	if s.Rules < fsop.RulesSpace || n.Removed || lost == 0 || lost+spare <= s.Available() {
+		return
+	}
+	c := truncation{ino: n.Ino, at: uint64(s.Last), used: charge, held: max(s.Used()+lost, use) - use}
+	c.margin = s.regrowMargin(&c, use)
+	list, i := t.View().truncations(n.Ino)
+	if i >= 0 {
+		c.used, c.margin = max(c.used, list[i].used), max(c.margin, list[i].margin)
+		list = slices.Delete(list, i, i+1)
+	}
+	list = append(list, c)
+	b := t.page[:0]
+	for _, c := range list[max(0, len(list)-truncationsMax):] {
+		b = layout.AppendNumbers(b, c.fields()...)
+	}
+	t.tree.Put(layout.TruncationsKey, b)
+}
+
+// regrowMargin lets a file that has freed its pages bring the use back to what it was. A small one
+// gets more, because removals may go on meanwhile. Each round could add to that, so it has a cap.
+func (s *State) regrowMargin(c *truncation, use uint64) uint64 {
+	excess, more := use-min(use, s.Limit()), s.Limit()/regrowPart
+	switch {
+	case c.held > 0:
+		return more
+	case c.used > fsop.SmallFileMax:
+		return excess
+	}
+	return min(excess+more, max(excess, s.Limit()/shrunkPart))
+}
+
+// mayRegrow reports whether a file may take so many bytes back although they do not fit. kept is
+// what snapshots take besides.
+func (v View) mayRegrow(n *Inode, bytes, kept uint64) bool {
+	s := v.State
+	if bytes == 0 || !s.FitsLive(bytes) || s.disksHaveShrunk() {
+		return false
+	}
+	list, i := v.truncations(n.Ino)
+	if i < 0 || n.Used+bytes > list[i].used {
+		return false
+	}
+	if list[i].held > 0 { // otherwise any entry's margin counts, because the others may have grown back first
+		list = list[i : i+1]
+	}
+	return slices.ContainsFunc(list, func(c truncation) bool { return s.Used()+bytes+kept <= s.Limit()+c.margin })
+}

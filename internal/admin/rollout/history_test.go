@@ -1,0 +1,225 @@
+package rollout
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
+)
+
+// A history is an installation and some changes. At any call a run may be killed, and up to f hosts
+// may become faulty. The administrator does what the errors advise. These rules hold:
+//
+//  1. No key loses its last copy, and no key in use is gone.
+//  2. A cluster keeps its quorum, except within --pause and --restore. A run that ends by itself
+//     leaves every sound replica running.
+//  3. A refusal has changed nothing. Success means that all the plan named is true.
+//  4. The advice leads to the wanted state, and none rests on the word of f hosts.
+//
+// BFSD_SIZE is the number of histories, and BFSD_SEED the first.
+func TestHistories(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // the heap is tiny
+	first := tier.Seed(t, 1)
+	for i := range uint64(tier.Size(t, tier.Pick(50, 300))) {
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(first+i, 0))
+			h := history{newModel(t, []int{4, 4, 7}[random.IntN(3)]), random}
+			fmt.Fprintln(&h.log, "seed", first+i)
+			h.underFaults(Options{})
+			for range 3 {
+				h.change()
+			}
+		})
+	}
+}
+
+type history struct {
+	*model
+	*rand.Rand
+}
+
+func (h history) change() {
+	var o Options
+	switch h.IntN(10) {
+	case 0:
+		h.programs = []*program{modelProgram(8, h.Int())}
+	case 1:
+		h.edit(editOwn)
+		o.Pause = h.IntN(2) == 0
+	case 2, 3:
+		h.edit(editShared)
+	case 4:
+		h.importBackup()
+		o.Restore = true
+	case 5:
+		h.addLaptop()
+	case 6:
+		if h.IntN(2) == 0 {
+			h.addLaptop()
+		}
+		h.edit(dropLaptops)
+	case 7:
+		for range 3 {
+			h.replicas[h.IntN(len(h.replicas))].process = nil
+		}
+	case 8:
+		h.colleagueDeploys()
+	case 9:
+		name := fmt.Sprint("replica-", h.IntN(len(h.replicas)))
+		h.dir = &modelDir{h.home.file, map[string]*modelKey{name: h.keys[name]}, []byte("{}"), name}
+	}
+	h.underFaults(o)
+	h.dir = h.home
+}
+
+// colleagueDeploys outdates the directory from a copy of it, by an edit or by a rollback.
+func (h history) colleagueDeploys() {
+	theirs := &modelDir{file: h.dir.file.edited(editOwn)}
+	if h.IntN(2) == 0 {
+		theirs.file = h.dir.file
+		h.edit(editOwn)
+		h.obey(Options{Skip: []string{"desk"}})
+	}
+	theirs.notes = h.dir.notes
+	h.dir = theirs
+	h.obey(Options{})
+	h.dir = h.home
+	if err := h.deploy(Options{}); err == nil || !strings.Contains(err.Error(), outdatedAdvice) {
+		h.failf("rule 4: the colleague's change is not noticed")
+	}
+	h.dir.file = theirs.file
+	h.dir.notes = theirs.notes
+}
+
+// underFaults deploys while hosts fail and runs are killed, and again once the hosts are repaired.
+func (h history) underFaults(o Options) {
+	faults := []hostFault{refusesLogins, hangs, readOnly, forgesFile, forgesEpoch, deniesRunning, pretends}
+	events := map[int]func(){} // by the number of the call
+	span := 8 * len(h.hosts)
+	for range h.IntN(3) {
+		events[h.IntN(span)] = func() { h.kill() }
+	}
+	for _, id := range h.Perm(len(h.replicas))[:min(h.IntN(4), h.dir.file.F())] {
+		events[h.IntN(1+h.IntN(span))] = func() {
+			h.replicas[id].fault = faults[h.IntN(len(faults))]
+			fmt.Fprintln(&h.log, "! the host of replica", id, h.replicas[id].fault)
+		}
+	}
+	calls := 0
+	h.onCall = func(string, string) error {
+		if event := events[calls]; event != nil {
+			event()
+		}
+		calls++
+		return nil
+	}
+	h.obey(o)
+	h.onCall = nil
+	if slices.ContainsFunc(h.replicas, func(r *modelHost) bool { return r.fault != "" }) {
+		for _, r := range h.replicas {
+			r.fault = ""
+		}
+		h.obey(o)
+	}
+}
+
+// addLaptop is bfsd gateway add.
+func (w *model) addLaptop() {
+	w.clients.Highest++
+	id := w.clients.Highest
+	w.clients.Added = append(w.clients.Added, id)
+	w.edit(func(c *config.Cluster) {
+		c.Clients = append(c.Clients, config.Client{ID: wire.ClientID(id), Name: fmt.Sprint("laptop", id)})
+	})
+}
+
+func dropLaptops(c *config.Cluster) { c.Clients = c.Clients[:3] }
+
+var advicePattern = regexp.MustCompile(`--skip (\S+)|gateway remove (\d+)`)
+
+// obey deploys from a current directory, and follows the advice until a run succeeds.
+func (w *model) obey(o Options) {
+	for range 10 {
+		err := w.deploy(o)
+		if err == nil {
+			return
+		}
+		said := err.Error()
+		lacksLaptop := strings.Contains(said, "lacks the clients") && !strings.Contains(said, "150")
+		if strings.Contains(said, outdatedAdvice) && !lacksLaptop {
+			w.failf("rule 4: a current directory is called outdated")
+		}
+		o.Pause = o.Pause || strings.Contains(said, "--pause")
+		o.Overwrite = o.Overwrite || strings.Contains(said, "add --overwrite")
+		for _, advice := range advicePattern.FindAllStringSubmatch(said, -1) {
+			if host := w.hosts[advice[1]]; host != nil && host.fault != "" {
+				o.Skip = append(o.Skip, advice[1])
+			}
+			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return fmt.Sprint(id) == advice[2] })
+		}
+	}
+	w.failf("rule 4: the advice leads nowhere")
+}
+
+func (w *model) checkStep(served bool) {
+	for name, key := range w.keys {
+		h := w.hosts[name]
+		inUse := h.process != nil && h.process.key == key
+		if h.key != key && (inUse || w.home.keys[name] != key) {
+			w.failf("rule 1: %s has lost its key", name)
+		}
+	}
+	for key, h := range w.oldKeys {
+		if h.key != key && !slices.Contains(h.keysAside, key) {
+			w.failf("rule 1: the key of %s of an old cluster is lost", key.Principal)
+		}
+	}
+	if w.home.keys["backup"] == nil {
+		w.failf("rule 1: bfsd export has lost its key")
+	}
+	if served && !w.serves() && !w.run.Pause && !w.run.Restore {
+		w.failf("rule 2: the cluster has lost its quorum")
+	}
+}
+
+func (w *model) checkEnd(err error, served bool) {
+	if w.run.DryRun || isRefusal(err) {
+		if w.changes > 0 {
+			w.failf("rule 3: it has changed something")
+		}
+		return
+	}
+	if served && !w.serves() {
+		w.failf("rule 2: the run leaves the cluster without a quorum")
+	}
+	for _, m := range w.run.members {
+		h := w.hosts[m.name]
+		if h.fault != "" {
+			continue
+		}
+		if m.votes() && h.process == nil {
+			w.failf("rule 2: %s is sound, and stays down", m.name)
+		}
+		wanted := h.process != nil && h.process.file == w.dir.file && h.process.program == w.programs[0] && h.process.key == w.keys[m.name]
+		if err == nil && (!wanted || h.genesis) {
+			w.failf("rule 3: %s is not as the directory wants it", m.name)
+		}
+	}
+	for _, id := range slices.Concat(w.clients.Configured, w.clients.Added) {
+		if err == nil && !slices.ContainsFunc(w.dir.file.Clients, func(c config.Client) bool { return uint32(c.ID) == id }) {
+			w.failf("rule 3: client %d is dropped, and its key still works", id)
+		}
+	}
+}
+
+func isRefusal(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "nothing was changed")
+}

@@ -1,0 +1,298 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"bfsd/internal/admin/doctor"
+	"bfsd/internal/test/kit"
+	"bfsd/replica/auth"
+	"bfsd/replica/config"
+	"bfsd/replica/observe"
+	"bfsd/replica/wire"
+)
+
+// modelDir is a cluster's directory.
+type modelDir struct {
+	file  *modelFile
+	keys  map[string]*modelKey // by member
+	notes []byte
+	onto  string // the member whose /etc/bfsd it is, or ""
+}
+
+// model is a world in memory. It checks the rules of history_test.go at each call.
+type model struct {
+	t        *testing.T
+	hosts    map[string]*modelHost // by member
+	replicas []*modelHost
+	dir      *modelDir
+	programs []*program
+	keys     map[string]*modelKey // of the newest cluster
+	oldKeys  map[*modelKey]*modelHost
+	home     *modelDir // in which that cluster was made
+
+	// The replicated state.
+	clients observe.ClientStatus
+	level   uint32
+
+	run     *deployment
+	kill    context.CancelFunc
+	killed  func() error
+	changes int // calls of this run that may change anything
+	log     strings.Builder
+
+	prepare func(*deployment)               // before each run; may be nil
+	onCall  func(call, member string) error // before each call; may be nil
+}
+
+// newModel needs a bubble of synctest, because runs wait.
+func newModel(t *testing.T, n int) *model {
+	w := &model{t: t, hosts: map[string]*modelHost{"desk": {}, "backup": {}}, level: 6, oldKeys: map[*modelKey]*modelHost{}}
+	w.programs = []*program{modelProgram(7, 0)}
+	for id := range n {
+		w.replicas = append(w.replicas, new(modelHost))
+		w.hosts[fmt.Sprint("replica-", id)] = w.replicas[id]
+	}
+	w.makeCluster(1, nil)
+	return w
+}
+
+// makeCluster is bfsd init, or bfsd import.
+func (w *model) makeCluster(id byte, genesis *config.Genesis) {
+	c := &config.Cluster{
+		Version: config.Version, ID: auth.ClusterID{id}, Seed: config.Seed{1}, Durability: config.Disk,
+		Limits: config.DefaultLimits(), Tunables: config.DefaultTunables(), Genesis: genesis,
+	}
+	for name, key := range w.keys {
+		w.oldKeys[key] = w.hosts[name]
+	}
+	w.keys = map[string]*modelKey{}
+	newKey := func(name string, role wire.Role, number int) auth.PublicKey {
+		k := keyHeader{Cluster: c.ID, Principal: wire.Principal{Role: role, ID: uint32(number)}.String()}
+		k.Public = publicKeys()[int(id)*10+len(w.keys)]
+		if w.hosts[name] != nil {
+			w.keys[name] = &modelKey{k, fmt.Appendf(nil, "cluster = %q\nprincipal = %q\npublic = %q\n", k.Cluster, k.Principal, k.Public)}
+		}
+		return k.Public
+	}
+	for i := range w.replicas {
+		key := newKey(fmt.Sprint("replica-", i), wire.RoleReplica, i)
+		c.Replicas = append(c.Replicas, config.Replica{ID: wire.ReplicaID(i), Peer: fmt.Sprintf("r%d.example:12050", i), Key: key})
+	}
+	for i, name := range []string{"desk", "backup", "operator"} {
+		key := newKey(name, wire.RoleClient, 100+i)
+		c.Clients = append(c.Clients, config.Client{ID: wire.ClientID(100 + i), Name: name, Backup: i == 1, Operator: i == 2, Key: key})
+	}
+	const hosts = `{"members": {"gateway-100": {"host": "desk.example"}, "backup-101": {"host": "backup.example"}}}`
+	w.home = &modelDir{file: &modelFile{c, []byte{0, id}}, keys: maps.Clone(w.keys), notes: []byte(hosts)}
+	w.dir = w.home
+	w.clients = observe.ClientStatus{Operators: []uint32{102}, Appointed: []uint32{102}, Highest: 102}
+}
+
+var publicKeys = sync.OnceValue(func() (keys []auth.PublicKey) {
+	for range 100 {
+		keys = append(keys, auth.GenerateKey().Public())
+	}
+	return keys
+})
+
+func (w *model) importBackup() {
+	w.makeCluster(w.dir.file.ID[0]+1, &config.Genesis{Sequence: w.dir.file.Tunables.CheckpointInterval, Root: config.Root{1}})
+}
+
+func (w *model) edit(edit func(*config.Cluster)) { w.dir.file = w.dir.file.edited(edit) }
+
+func (w *model) failf(format string, args ...any) {
+	w.t.Helper()
+	w.t.Fatalf("%s\n%s", w.log.String(), fmt.Sprintf(format, args...))
+}
+
+// load is machines.load.
+func (w *model) load(o Options) *deployment {
+	o.Config = "cluster.toml"
+	o.Timeout = pollInterval
+	o.Out = &w.log
+	if o.Confirm == nil {
+		o.Confirm = func(string) error { return nil }
+	}
+	d := &deployment{Options: o, world: w, text: w.dir.file.text, file: w.dir.file.Cluster, modified: time.Now(), genesis: 1, programs: w.programs}
+	kit.Must(w.t, json.Unmarshal(w.dir.notes, &d.notes))
+	var err error
+	d.members, err = d.choose(d.allMembers(nil))
+	kit.Must(w.t, err)
+	for _, m := range d.members {
+		if key := w.dir.keys[m.name]; key != nil {
+			m.secrets = map[string][]byte{"key": key.text}
+			m.installedHere = w.dir.onto == m.name
+		}
+	}
+	w.run = d
+	d.report = w.survey()
+	if w.prepare != nil {
+		w.prepare(d)
+	}
+	return d
+}
+
+func (w *model) deploy(o Options) error {
+	fmt.Fprintf(&w.log, "\n$ deploy %v skip=%v pause=%v restore=%v overwrite=%v\n", o.Members, o.Skip, o.Pause, o.Restore, o.Overwrite)
+	ctx, kill := context.WithCancel(w.t.Context())
+	defer kill()
+	w.kill = kill
+	w.killed = ctx.Err
+	w.changes = 0
+	served := w.serves()
+	err := w.load(o).run(ctx)
+	fmt.Fprintln(&w.log, "result:", err)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	w.checkEnd(err, served)
+	return err
+}
+
+// call makes a change, unless the run has been killed or the member's host cannot be reached.
+func (w *model) call(name, member string, change func() error) error {
+	if err := w.killed(); err != nil {
+		return err
+	}
+	if w.onCall != nil {
+		if err := w.onCall(name, member); err != nil {
+			return err
+		}
+	}
+	if h := w.hosts[member]; h != nil && (h.fault == refusesLogins || h.fault == hangs) {
+		return errors.New("no connection")
+	}
+	if name == "look" {
+		return change()
+	}
+	w.changes++
+	defer w.checkStep(w.serves())
+	return change()
+}
+
+func (w *model) look(m *member) error {
+	return w.call("look", m.name, func() error {
+		m.host = w.hosts[m.name].look(m)
+		return nil
+	})
+}
+
+func (w *model) send(m *member) error {
+	return w.call("send", m.name, func() error {
+		stage := &modelFiles{file: w.dir.file, key: w.dir.keys[m.name], genesis: w.run.needsGenesis(m)}
+		if w.run.sendsProgram(m) {
+			stage.program = m.program
+		}
+		w.hosts[m.name].stage = stage
+		return nil
+	})
+}
+
+func (w *model) step(m *member, name string, args ...string) (said string, err error) {
+	err = w.call(name, m.name, func() error {
+		said, err = w.hosts[m.name].step(m, name, args)
+		return err
+	})
+	return said, err
+}
+
+func (w *model) dropSecrets(m *member) error {
+	return w.call("drop", "", func() error {
+		delete(w.dir.keys, m.name)
+		if w.dir.onto == m.name {
+			w.hosts[m.name].key = nil
+		}
+		return nil
+	})
+}
+
+func (w *model) saveNotes() error {
+	return w.call("save", "", func() (err error) {
+		w.dir.notes, err = json.Marshal(w.run.notes)
+		return err
+	})
+}
+
+func (h *modelHost) answers() bool { return h.process != nil && h.fault != hangs }
+
+// count returns how many replicas answer with a process of some kind.
+func (w *model) count(holds func(*modelFiles) bool) (n int) {
+	for _, h := range w.replicas {
+		if h.answers() && holds(h.process) {
+			n++
+		}
+	}
+	return n
+}
+
+func (p *modelFiles) agreesWith(q *modelFiles) bool {
+	return p.file.ID == q.file.ID && p.file.Tunables.BatchRequests == q.file.Tunables.BatchRequests
+}
+
+func (w *model) serves() bool {
+	return w.count(func(p *modelFiles) bool { return w.count(p.agreesWith) >= p.file.Quorum() }) > 0
+}
+
+// execute lets the replicated state follow the replicas' files and programs.
+func (w *model) execute() {
+	file := w.dir.file
+	if w.count(func(p *modelFiles) bool { return p.file == file }) >= file.Quorum() {
+		w.clients.Configured = nil
+		for _, c := range file.Clients {
+			w.clients.Configured = append(w.clients.Configured, uint32(c.ID))
+			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return id == uint32(c.ID) })
+		}
+	}
+	if w.count(func(p *modelFiles) bool { return p.supported() == 7 }) == file.N() {
+		w.level = 7
+	}
+}
+
+func (p *modelFiles) supported() uint32 {
+	if p.program.release.before(release{0, 8}) {
+		return 6
+	}
+	return 7
+}
+
+func (w *model) survey() doctor.Report {
+	w.execute()
+	ours := func(h *modelHost) bool { return h.answers() && h.process.file.ID == w.dir.file.ID }
+	common := observe.Status{Active: true, Committed: 1, Clients: &w.clients}
+	if ours(w.hosts["desk"]) {
+		common.Gateways = []observe.Gateway{{ID: 100}}
+	}
+	if ours(w.hosts["backup"]) {
+		common.Releases = []observe.ClientRelease{{Clients: []uint32{101}}}
+	}
+	answers := make([]doctor.Replica, len(w.replicas))
+	for id, h := range w.replicas {
+		r := &answers[id]
+		common.ID = uint32(id)
+		if !ours(h) {
+			r.ID = common.ID
+			r.Error = "no answer"
+			continue
+		}
+		r.Up = true
+		r.Status = common
+		r.Peers = w.count(h.process.agreesWith) - 1
+		r.Fetching = h.fetching
+		r.Rules = &observe.RulesStatus{InForce: w.level, Supported: h.process.supported()}
+		if h.fault == forgesFile || h.fault == forgesEpoch {
+			r.Clients = &observe.ClientStatus{Configured: w.clients.Added, Added: []uint32{150}, Removed: []uint32{102}, Highest: 150}
+			r.Rules.InForce = 7
+		}
+	}
+	return doctor.Report{Replicas: answers, Verdict: doctor.Judge(0, answers)}
+}

@@ -1,0 +1,78 @@
+package rollout
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"bfsd/internal/test/kit"
+)
+
+// localSSH installs an ssh that runs a login script, and then the command on this machine.
+func localSSH(t *testing.T, loginScript string) {
+	t.Helper()
+	dir := t.TempDir()
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	kit.Write(t, filepath.Join(dir, "id"), "#!/bin/sh\necho 0\n", 0o755)
+	kit.Write(t, filepath.Join(dir, "ssh"), "#!/bin/sh\n[ $1 = -T ] || exit\n"+loginScript+"\nshift $(($# - 1))\neval \"exec $1\"\n", 0o755)
+}
+
+func TestAGreetingIsNoPartOfAnAnswer(t *testing.T) {
+	localSSH(t, `printf 'Authorised\nuse only'`)
+	path := filepath.Join(t.TempDir(), "copy")
+	kit.Must(t, fetch(t.Context(), "a", "printf content", path))
+	if got := kit.Read(t, path); got != "content" {
+		t.Errorf("the copy is %q", got)
+	}
+}
+
+func TestAMessageOfSSHIsShownWhileItWaits(t *testing.T) {
+	shown, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	kit.Must(t, err)
+	defer shown.Close()
+	defer func(former *os.File) { os.Stderr = former }(os.Stderr)
+	os.Stderr = shown
+	localSSH(t, fmt.Sprintf(`printf '\033Touch your token\n' >&2; until [ -s '%s' ]; do :; done`, shown.Name()))
+	_, err = ssh(t.Context(), "a", time.Minute, strings.NewReader("echo of the step >&2"), "sh")
+	kit.Must(t, err)
+	if got := kit.Read(t, shown.Name()); got != "    | ?Touch your token\n" {
+		t.Errorf("the user sees %q", got)
+	}
+}
+
+// slowLink yields one byte for each tick.
+type slowLink <-chan time.Time
+
+func (l slowLink) Read([]byte) (int, error) {
+	<-l
+	return 1, nil
+}
+
+func TestACopyEndsOnlyWithoutProgress(t *testing.T) {
+	localSSH(t, "")
+	_, err := ssh(t.Context(), "a", 50*time.Millisecond, strings.NewReader(strings.Repeat("x", 4<<20)), "sleep", "60")
+	if err == nil || !strings.Contains(err.Error(), "no answer in time") {
+		t.Errorf("a host that reads nothing: %v", err)
+	}
+	got, err := ssh(t.Context(), "a", 2*time.Second, io.LimitReader(slowLink(time.Tick(50*time.Millisecond)), 50), "cat")
+	if err != nil || len(got) != 50 {
+		t.Errorf("a slow copy ends after %d bytes: %v", len(got), err)
+	}
+}
+
+// Two names can have one address, behind different proxies.
+func TestEachLoginHasItsOwnConnection(t *testing.T) {
+	sockets := filepath.Join(t.TempDir(), "sockets")
+	localSSH(t, fmt.Sprintf(`until [ "$1" = -S ]; do shift; done; echo "$2" >>'%s'`, sockets))
+	for _, login := range []string{"a", "b", "a"} {
+		_, err := ssh(t.Context(), login, time.Minute, strings.NewReader(""), "true")
+		kit.Must(t, err)
+	}
+	if got := strings.Fields(kit.Read(t, sockets)); got[0] == got[1] || got[0] != got[2] {
+		t.Errorf("the sockets are %q", got)
+	}
+}

@@ -1,0 +1,60 @@
+package fsop
+
+import (
+	"encoding/binary"
+	"math"
+)
+
+// Summary is what replicas count of an operation for bfsd top.
+type Summary struct {
+	Kind    Kind
+	Machine []byte // part of the encoding; at most MachineMax bytes
+	Bytes   int    // that a Write carries, or a Read asks for
+}
+
+// Summarise reads an encoded operation, which may have an arrival, without allocating. It returns
+// the zero Summary for an envelope that is invalid, or not encoded as by EncodeOp.
+func Summarise(op []byte) Summary {
+	_, op = cutCall(cutPipeline(op, nil))
+	if len(op) >= 3 && op[0] == groupsMark {
+		groups := int(binary.BigEndian.Uint16(op[1:]))
+		op = op[min(3+4*groups, len(op)):]
+	}
+	c := newCursor(op)
+	c.Byte() // the array of envelope and arguments
+	c.FixArray(5)
+	s := Summary{Kind: Kind(c.UintUpTo(math.MaxUint8))}
+	c.FixArray(3)
+	c.skipNumbers(2) // user and group
+	groups, _ := c.Array(LookedUpMax)
+	c.skipNumbers(groups)
+	s.Machine = c.Raw()
+	c.skipNumbers(2) // caller and transaction id
+	if c.Err() != nil || len(s.Machine) > MachineMax {
+		return Summary{}
+	}
+	if s.Kind != KindRead && s.Kind != KindWrite {
+		return s
+	}
+	c.FixArray(3)
+	c.handle()
+	c.skipNumbers(1) // the offset
+	if s.Kind == KindRead {
+		s.Bytes = int(min(c.Uint32(), IOMax))
+	} else {
+		s.Bytes = len(c.data())
+	}
+	return s
+}
+
+// ChangesLocks reports whether the operation takes, renews or frees locks.
+func (s Summary) ChangesLocks() bool {
+	o := s.Kind.operation()
+	return o != nil && o.effect == changesLocks
+}
+
+func (c *cursor) skipNumbers(n int) {
+	for range n {
+		c.Uint64()
+	}
+}

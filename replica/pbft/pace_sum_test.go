@@ -1,0 +1,123 @@
+package pbft
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"bfsd/internal/test/tier"
+	"bfsd/replica/wire"
+)
+
+// writeLarge makes large calls, of which the first primary proposes one in so many late. It returns
+// the time that they take, and the last view.
+func writeLarge(t *testing.T, calls, oneIn uint64, pause, late int64, to ...int) (took int64, view wire.View) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.InlineBytes = 64, 1024 }, alice)
+	c.bench = true
+	c.route = func(e envelope) []int64 {
+		if m, ok := e.msg.(*wire.PrePrepare); ok && m.View == 0 && uint64(m.Seq)%oneIn == 0 {
+			return []int64{100*microsecond + late}
+		}
+		if m, ok := e.msg.(*wire.RequestBody); ok && m.Replica == 1 { // a faulty backup
+			return nil
+		}
+		return []int64{100 * microsecond}
+	}
+	for number := uint64(1); number <= calls; number++ {
+		c.pass(pause)
+		began := c.now
+		c.request(c.keys.Request(alice, 0, number, 0, 0, make([]byte, 2048)), to...)
+		c.awaitResult(number)
+		took += c.now - began
+	}
+	return took, c.nodes[3].core.view
+}
+
+func TestAPrimaryThatDelaysLargeRequestsIsReplaced(t *testing.T) {
+	tier.Slow(t)
+	if took, view := writeLarge(t, 40, 1, 0, 200*millisecond, 0, 1, 2, 3); took > 3000*millisecond || view != 1 {
+		t.Errorf("the calls take %d ms, and end in view %d", took/millisecond, view)
+	}
+}
+
+// Only punctual proposals make up for late ones. A user's pauses do not.
+func TestAPrimaryThatDelaysAllOfFewLargeRequestsIsReplaced(t *testing.T) {
+	tier.Slow(t)
+	if _, view := writeLarge(t, 16, 1, 700*millisecond, 300*millisecond, 0, 1, 2, 3); view != 1 {
+		t.Errorf("the view is %d", view)
+	}
+}
+
+func TestRareDelaysOfLargeRequestsEndNoView(t *testing.T) {
+	tier.Slow(t)
+	if _, view := writeLarge(t, 1000, 100, millisecond, 200*millisecond, 0, 1, 2, 3); view != 0 {
+		t.Errorf("the view is %d", view)
+	}
+}
+
+func TestLargeRequestsThatAvoidThePrimaryEndNoView(t *testing.T) {
+	tier.Slow(t)
+	if _, view := writeLarge(t, 100, 1, 0, 0, 1, 2, 3); view != 0 {
+		t.Errorf("the view is %d", view)
+	}
+}
+
+// A faulty client gives each request to the backups long before the primary gets it.
+func TestSmallRequestsThatAvoidThePrimaryEndNoView(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
+	c.bench = true
+	c.lan(nil)
+	for number := uint64(1); number <= 100; number++ {
+		r := c.keys.Request(alice, 0, number, 0, 0, []byte("call"))
+		for _, n := range c.nodes {
+			if !n.core.isPrimary() {
+				c.request(r, int(n.id))
+			}
+		}
+		c.pass(100 * millisecond)
+		c.request(c.keys.Request(alice, 0, number, wire.FlagFullReply, 0, r.Op), c.all()...)
+		c.awaitResult(number)
+	}
+	if view := c.nodes[3].core.view; view != 0 {
+		t.Errorf("%d views end in 10 s", view)
+	}
+}
+
+// The delay grows too slowly for an audit, so backups see only one call in 32.
+func TestAPrimaryThatSlowsDownGraduallyIsReplaced(t *testing.T) {
+	tier.Long(t)
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
+	c.bench = true
+	late := 100 * microsecond
+	c.lan(func(wire.ReplicaID, *wire.PrePrepare) int64 { return late })
+	u := &caller{c: c, rng: rand.New(rand.NewPCG(3, 4))}
+	for c.nodes[3].core.view == 0 && u.total < 60_000*millisecond {
+		u.calls(50)
+		late += late / 32
+	}
+	if usual := int64(u.number) * 400 * microsecond; u.total > 5*usual+3000*millisecond {
+		t.Errorf("the calls take %d ms in place of %d, and end in view %d", u.total/millisecond, usual/millisecond, c.nodes[3].core.view)
+	}
+}
+
+// Between its stalls the primary serves many samples at the same moment.
+func TestBurstsOfPunctualProposalsMakeUpForNoStall(t *testing.T) {
+	tier.Slow(t)
+	const slots = 16
+	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.Slots = 64, slots }, alice)
+	c.bench = true
+	var late int64
+	c.lan(func(wire.ReplicaID, *wire.PrePrepare) int64 { return late })
+	for round := uint64(1); c.nodes[3].core.view == 0; round++ {
+		if round > 240 {
+			t.Fatal("the primary stays")
+		}
+		late = 0
+		if round%12 == 0 {
+			late = 20 * millisecond
+		}
+		for slot := range wire.Slot(slots) {
+			c.request(c.keys.Request(alice, slots-1-slot, round, 0, 0, []byte("call")), c.all()...)
+		}
+		c.awaitResult(round)
+	}
+}
