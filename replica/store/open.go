@@ -273,6 +273,10 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	s.options.EnsureDefaults()
 	// A checkpoint written as one batch makes its log file that much longer, and Pebble reuses log files.
 	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4))
+	dropsTorn := o.Durability == OS && !o.ReadOnly
+	if dropsTorn {
+		s.options.FS = strictLogs{s.options.FS}
+	}
 	for torn := 1; ; torn++ {
 		if s.db, err = pebble.Open(s.dir, s.options); err == nil {
 			if o.ReadOnly { // it will never have more memtables
@@ -280,7 +284,7 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 			}
 			return nil
 		}
-		if o.Durability != OS || o.ReadOnly || !isTorn(err) {
+		if !dropsTorn || !isTorn(err) {
 			break
 		}
 		if dropped, err := s.dropLastLog(torn); err != nil {
