@@ -6,8 +6,8 @@
 first := $(addprefix first/,commands libraries)
 long := $(addprefix long/,e2e deploy race worlds libraries tools conformance commands helm wirediff evicting faulty race-commands race-fsstate race-e2e seeds fuzz bench)
 hours := $(addprefix hours/,guide faults crash upgrades platforms programs mutations) $(long:long/%=hours/%) hours/alone
-# No tier has this part: it takes as long as one.
-others := hours/race-everywhere
+# No tier has these parts: each takes as long as a tier.
+others := hours/race-everywhere hours/race-libraries
 
 # What each part runs.
 part.libraries       = $(call product,$(LIBRARIES)) $(call in,long hours,-p 2)
@@ -26,15 +26,16 @@ part.programs        = $(call whole,$(T)/conformance) -run '^TestPrograms$$'
 part.wirediff        = $(call whole,$(T)/wirediff)
 part.worlds          = $(call whole,$(T)/worlds)
 part.tools           = $(call whole,$(filter-out $(addprefix $(T)/,e2e deploy helm conformance wirediff worlds),$(TOOLS)))
-part.evicting        = $(BELOW) $(call go-test,./fsstate) $(call in,long,-run Random) -args -evict
+part.evicting        = $(SMALL)$(if $(FULL),long) $(call go-test,./fsstate) $(call in,long,-run Random) -args -evict
 part.faulty          = $(call go-test,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
-part.race            = $(BELOW) $(call raced,$(RACED)) $(ONE_THREAD) $(call in,long,-skip '$(SEQUENTIAL)')
-part.race-commands   = $(BELOW) $(call raced,./cmd/bfsd) $(ONE_THREAD) $(call in,long,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
-part.race-fsstate    = $(BELOW) $(call raced,./fsstate) -run SnapshotsAnswer
+part.race            = $(SMALL) $(call raced,$(RACED)) $(ONE_THREAD) $(call in,long,-skip '$(SEQUENTIAL)')
+part.race-commands   = $(SMALL) $(call raced,./cmd/bfsd) $(ONE_THREAD) $(call in,long,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
+part.race-fsstate    = $(SMALL) $(call raced,./fsstate) -run SnapshotsAnswer
 part.race-e2e        = BFSD_TIER=long BFSD_RACE=1 $(call go-test,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 part.race-everywhere = BFSD_TIER=long BFSD_RACE=1 $(call raced,./cmd/bfsd $(E2E) ./bench/...)
+part.race-libraries  = BFSD_TIER=long $(call raced,$(RACED)) $(ONE_THREAD)
 part.seeds           = for s in fs kv; do $(BIN) sim --service $$s --seeds 1000 --within $(if $(FULL),30m,30s) --from $(COMMIT_SEED) || exit; done
-part.fuzz            = BFSD_TIER= .ci/fuzz $(call in,long,10s 1)$(call in,hours,$(if $(FULL),10s,2s))
+part.fuzz            = BFSD_TIER= .ci/fuzz $(call in,long,10s 1)$(call in,hours,$(if $(FULL),$(FUZZTIME),2s))
 part.bench           = $(MAKE) --no-print-directory bench-quick OBS=bin/observations
 part.mutations       = BFSD_TIER= BFSD_BINARY= .ci/mutate
 
@@ -67,8 +68,8 @@ RACED = $(filter-out ./fsstate ./replica/sim,$(filter $(LIBRARIES),$(call holdin
 in = $(if $(filter $(1),$(@D)),$(2))
 export BFSD_BRIEF := $(BRIEF)
 FULL = $(if $(BRIEF),,$(call in,hours,yes))
-# Where a test is several times slower than usual, it has the size of the tier below; with BRIEF, of the first.
-BELOW = BFSD_SLOW=1 BFSD_TIER=$(if $(FULL),long)
+# Where a test is several times slower than usual, it has the size of the first tier.
+SMALL := BFSD_SLOW=1 BFSD_TIER=
 # The property tests have a fixed seed, except where a part names that of the commit.
 export RAPID_SEED ?= 1
 COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))

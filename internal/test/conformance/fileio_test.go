@@ -39,7 +39,7 @@ var fileIOMounts = map[string][]string{
 // checkFileIO runs random histories of files in parallel, and shrinks the first that fails.
 func (c *client) checkFileIO(t *testing.T) {
 	rounds, steps, size := 1, 60, int64(300_000)
-	if long() {
+	if c.exhaustive {
 		rounds, steps, size = 2, 400, 3_000_000
 	}
 	other := c.mountServer("nosharecache", "actimeo=0")

@@ -179,11 +179,11 @@ var specials = slices.Concat(openSpecials, listSpecials, nameSpecials, dataSpeci
 func (c *client) checkSpecials(t *testing.T, specials []special) {
 	for _, s := range specials {
 		t.Run(s.name, func(t *testing.T) {
-			in := specialRequest{Name: s.name, Dir: c.mount, Elsewhere: c.reference, Long: long(), Version42: c.version == version42}
+			in := specialRequest{Name: s.name, Dir: c.mount, Elsewhere: c.reference, Long: c.exhaustive, Version42: c.version == version42}
 			if err := c.guest.Call(t.Context(), "special", in, nil, nil); err != nil {
 				t.Error(err)
 			}
-			if !long() {
+			if !c.exhaustive {
 				return
 			}
 			// The reference is a correct file system: if the check fails there, the check is wrong.
