@@ -18,6 +18,7 @@ import (
 // only its name is left, it is empty. Files without a name go into lost+found.
 func (t *Table) Salvage(lost func(tree.Key) bool) {
 	s := salvage{Table: t, lost: lost, found: map[uint64]*Inode{}}
+	s.dropDoubtful()
 	for ino := s.nextInode(0); ino != 0; ino = s.nextInode(ino) {
 		s.read(ino)
 	}
@@ -52,6 +53,20 @@ type salvage struct {
 }
 
 func lastKeyOf(ino uint64) tree.Key { return tree.Key{Hi: ino, Lo: ^uint64(0)} }
+
+// dropDoubtful deletes the pairs that stand in for lost ones. Their keys and lengths come from damaged records, and may fit no file.
+func (s *salvage) dropDoubtful() {
+	var doubtful []tree.Key
+	s.View().Keys(layout.InodeKey(layout.RootIno), lastKeyOf(fsop.InoLast), func(k tree.Key) bool {
+		if s.lost(k) {
+			doubtful = append(doubtful, k)
+		}
+		return true
+	})
+	for _, k := range doubtful {
+		s.tree.Delete(k)
+	}
+}
 
 // nextInode returns the next number with a pair; 0 if there is none.
 func (s *salvage) nextInode(after uint64) (ino uint64) {
