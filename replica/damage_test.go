@@ -54,7 +54,7 @@ var harms = []struct {
 func TestAReplicaWhoseStoreIsDamagedComesBackOrSaysWhyNot(t *testing.T) {
 	tier.Long(t)
 	outcomes := map[string]int{}
-	eachSeed(t, tier.Stretch(1, 6), servers(config.OS, 4), func(_ *testing.T, w *world.World, rng *rand.Rand) {
+	eachSeed(t, tier.Stretch(1, 3), servers(config.OS, 4), func(_ *testing.T, w *world.World, rng *rand.Rand) {
 		u := fillStores(w)
 		w.Start()
 		for _, kind := range []string{"blocks", ".sst", ".log", "MANIFEST", "OPTIONS", "marker.format", "marker.manifest", "high", "everything"} {

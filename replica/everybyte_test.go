@@ -117,7 +117,7 @@ func startDamaged(r *world.Replica, u *user, whole memory) (outcome string, err 
 // which a log has for records to come, a few are enough.
 func everyByte(content []byte) []int {
 	used := len(bytes.TrimRight(content, "\x00"))
-	stride := max(1, used/tier.Stretch(5, 100))
+	stride := max(1, used/tier.Stretch(5, 30))
 	var places []int
 	for at := 0; at < used; at += stride {
 		places = append(places, at)

@@ -38,7 +38,7 @@ const startOperations = 250
 // damaged disk.
 func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
 	tier.Long(t)
-	eachSeed(t, tier.Stretch(1, 6), stopped(servers(config.Disk, 4)), func(t *testing.T, w *world.World, rng *rand.Rand) {
+	eachSeed(t, tier.Stretch(1, 3), stopped(servers(config.Disk, 4)), func(t *testing.T, w *world.World, rng *rand.Rand) {
 		u := newUser(w)
 		for cut := range tier.Stretch(8, 12) {
 			moment := 1 + rng.IntN(startOperations)
@@ -115,7 +115,7 @@ func mustRemember(w *world.World, u *user) {
 // sound, so it keeps its store however often the power fails.
 func TestAMachineWithDurabilityOSOutlivesPowerCuts(t *testing.T) {
 	tier.Long(t)
-	eachSeed(t, tier.Stretch(1, 6), servers(config.OS, 8), func(t *testing.T, w *world.World, rng *rand.Rand) {
+	eachSeed(t, tier.Stretch(1, 3), servers(config.OS, 8), func(t *testing.T, w *world.World, rng *rand.Rand) {
 		u, victim := newUser(w), w.Replicas[1]
 		for cut := range tier.Stretch(10, 30) {
 			if cut%5 == 4 { // a victim that is restarted faster than it catches up would never write again

@@ -5,7 +5,8 @@
 # The parts of each tier. The slowest start first.
 first := $(addprefix first/,commands libraries)
 long := $(addprefix long/,e2e deploy race worlds libraries tools conformance commands helm wirediff evicting faulty race-commands race-fsstate race-e2e seeds fuzz bench)
-hours := $(addprefix hours/,guide faults crash upgrades platforms programs mutations) $(long:long/%=hours/%) hours/alone
+# The third tier leaves out the parts that would only repeat the second.
+hours := $(addprefix hours/,e2e libraries guide conformance faults upgrades programs crash platforms deploy worlds tools commands mutations fuzz race race-commands wirediff evicting faulty seeds alone)
 # No tier has these parts: each takes as long as a tier.
 others := hours/race-everywhere hours/race-libraries
 
@@ -19,7 +20,7 @@ part.upgrades        = $(call product,$(E2E)) -run '$(UPGRADES)'
 part.alone           = $(call product,$(E2E)) -run '$(ALONE)'
 part.deploy          = $(call whole,$(T)/deploy) $(call in,hours,-skip '$(GUIDE)')
 part.guide           = $(call whole,$(T)/deploy) -run '$(GUIDE)'
-part.helm            = $(call whole,$(T)/helm) $(call in,hours,-skip '$(PLATFORMS)')
+part.helm            = $(call whole,$(T)/helm)
 part.platforms       = $(call whole,$(T)/helm $(E2E)) -run '$(PLATFORMS)'
 part.conformance     = $(call whole,$(T)/conformance) $(call in,hours,-skip '^TestPrograms$$')
 part.programs        = $(call whole,$(T)/conformance) -run '^TestPrograms$$'
@@ -28,7 +29,7 @@ part.worlds          = $(call whole,$(T)/worlds)
 part.tools           = $(call whole,$(filter-out $(addprefix $(T)/,e2e deploy helm conformance wirediff worlds),$(TOOLS)))
 part.evicting        = $(SMALL)$(if $(FULL),long) $(call go-test,./fsstate) $(call in,long,-run Random) -args -evict
 part.faulty          = $(call go-test,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
-part.race            = $(SMALL) $(call raced,$(RACED)) $(ONE_THREAD) $(call in,long,-skip '$(SEQUENTIAL)')
+part.race            = $(SMALL) $(call raced,$(RACED)) $(ONE_THREAD) $(call in,long,-skip)$(call in,hours,-run) '$(SEQUENTIAL)'
 part.race-commands   = $(SMALL) $(call raced,./cmd/bfsd) $(ONE_THREAD) $(call in,long,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
 part.race-fsstate    = $(SMALL) $(call raced,./fsstate) -run SnapshotsAnswer
 part.race-e2e        = BFSD_TIER=long BFSD_RACE=1 $(call go-test,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
@@ -48,7 +49,7 @@ GUIDE := ^TestFirstMount$$|^TestGuide
 # These tests have limits on real time, so they wait for all other parts.
 ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoViewEndsOnAnOverloadedMachine
 hours/alone: | $(filter-out hours/alone,$(filter $(hours),$(MAKECMDGOALS)))
-# The race detector makes these tests slow, and they do one thing at a time.
+# The race detector makes these tests slow, and they do one thing at a time. So only the third tier races them.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable|CommandsChangeOnlyWhatTheyName|EveryClusterFileProves
 
 # holding lists the packages whose Go files match a pattern.

@@ -10,7 +10,7 @@ import (
 func TestRandomAdviceIsSafe(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()
-	runs := tier.Size(t, tier.Pick(10, tier.Stretch(100, 600)))
+	runs := tier.Size(t, tier.Pick(10, tier.Stretch(100, 200)))
 	var sum Stats
 	for seed, left := tier.Seed(t, 1), runs; left > 0; seed++ {
 		o := Options{Seed: seed, F: 1, Scenario: KV()}

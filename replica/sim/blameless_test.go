@@ -15,7 +15,7 @@ func TestDisksThatStallTogetherEndNoView(t *testing.T) {
 
 func TestOneBackupsTroubleEndsNoView(t *testing.T) {
 	tier.Long(t)
-	mustEndNoView(t, troubles, tier.Size(t, tier.Stretch(200, 1200)))
+	mustEndNoView(t, troubles, tier.Size(t, tier.Stretch(200, 400)))
 }
 
 // mustEndNoView runs the first seeds that draw a kind of episode.

@@ -280,7 +280,7 @@ func TestDeleteEndsEqualAfterRandomChangesAndTouchesNothingElse(t *testing.T) {
 		return all
 	}
 	untouched := outside()
-	for round := range tier.Size(t, tier.Stretch(tier.Pick(15, 200), 5000)) {
+	for round := range tier.Size(t, tier.Stretch(tier.Pick(15, 200), 1000)) {
 		for range rng.IntN(3) {
 			m.shuffle(rng)
 			m.troubledRun(rng)

@@ -98,7 +98,8 @@ func TestPutNeedsLittleMemory(t *testing.T) {
 	t.Log(running.Output)
 	kit.Must(t, running.Err)
 	t.Logf(`{"files":%d,"seconds":%.1f,"peak_mib":%d}`, files, time.Since(began).Seconds(), peak)
-	if peak == 0 || peak >= 512 {
-		t.Errorf("put needs %d MiB, want under 512", peak)
+	limit := 192 + 320*files/1_000_000 // 512 for a million files
+	if peak == 0 || peak >= limit {
+		t.Errorf("put needs %d MiB, want under %d", peak, limit)
 	}
 }

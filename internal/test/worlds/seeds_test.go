@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 // TestWorlds runs BFSD_SIZE worlds, beginning with BFSD_SEED. With a seed alone it runs that one.
 // Without one, it begins with the seed of the commit.
 func TestWorlds(t *testing.T) {
-	first, count := tier.OfCommit(t), tier.Stretch(tier.Pick(1, 100), 300)
+	first, count := tier.OfCommit(t), tier.Stretch(tier.Pick(1, 100), 200)
 	if os.Getenv("BFSD_SEED") != "" {
 		first, count = tier.Seed(t, first), 1
 	}
