@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -74,5 +75,17 @@ func TestEachLoginHasItsOwnConnection(t *testing.T) {
 	}
 	if got := strings.Fields(kit.Read(t, sockets)); got[0] == got[1] || got[0] != got[2] {
 		t.Errorf("the sockets are %q", got)
+	}
+}
+
+// A killed run leaves its ssh processes behind. One that made its socket now would stay open, and nobody could reach it.
+func TestNoLoginSharesAConnectionWhileTheOthersClose(t *testing.T) {
+	tools, dir := t.TempDir(), t.TempDir()
+	t.Setenv("PATH", tools+":"+os.Getenv("PATH"))
+	kit.Write(t, filepath.Join(dir, openSockets, "early"), "", 0o600)
+	script := fmt.Sprintf("#!/bin/sh\necho closed ${4##*/}\ntouch '%s' 2>/dev/null && echo shared late\n", filepath.Join(dir, openSockets, "late"))
+	kit.Write(t, filepath.Join(tools, "ssh"), script, 0o755)
+	if got := kit.Output(t, exec.CommandContext(t.Context(), "sh", "-c", closeShared, dir)); got != "closed early\n" {
+		t.Errorf("the connections were: %q", got)
 	}
 }
