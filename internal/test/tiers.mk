@@ -41,13 +41,13 @@ part.bench           = $(MAKE) --no-print-directory bench-quick OBS=bin/observat
 part.mutations       = BFSD_TIER= BFSD_BINARY= .ci/mutate
 
 # The third tier divides large packages by their tests' names, so that an interruption loses little.
-FAULTS := FaultyReplica|Outage|Partition|HugeDirectory|FailsOver|MountWaits|MountOfFourReplicas|DuringACopy|UpIsMounted|OwnGateways|WasCutOff|HasLostALock
+FAULTS := FaultyReplica|Outage|Partition|HugeDirectory|FailsOver|MountWaits|MountOfFourReplicas|DuringACopy|OwnGateways|WasCutOff|HasLostALock
 CRASH := KillingReplicas|DamagedStore
 UPGRADES := Upgrade|ANewRule|[^s]Release
 PLATFORMS := RealKubelet|Arm64
 GUIDE := ^TestFirstMount$$|^TestGuide
 # These tests have limits on real time, so they wait for all other parts.
-ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoViewEndsOnAnOverloadedMachine
+ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoViewEndsOnAnOverloadedMachine|UpIsMounted
 hours/alone: | $(filter-out hours/alone,$(filter $(hours),$(MAKECMDGOALS)))
 # The race detector makes these tests slow, and they do one thing at a time. So only the third tier races them.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable|CommandsChangeOnlyWhatTheyName|EveryClusterFileProves

@@ -18,7 +18,7 @@ case "$*" in -T*" ${LAST-none} "*) kill -9 $PPID ;; esac
 
 func TestDeployLogsInOnceAndLeavesNoConnection(t *testing.T) {
 	tier.Long(t)
-	f := &fleet{lab: newLab(t, replicaHosts...), replicas: replicaHosts}
+	f := &fleet{lab: startLab(t, false, replicaHosts), replicas: replicaHosts} // on Debian machines, the test itself would log in
 	f.follow(f.home(), "mkdir bin && cp "+testbin.Bfsd(t)+" bin/bfsd\n./bin/bfsd init --dir c --max-bytes 1GiB --hosts "+strings.Join(replicaHosts, ","))
 	kit.Write(t, filepath.Join(f.home(), "bin/ssh"), plainSSH, 0o755)
 	f.succeeds("(grep -v ^Control /etc/ssh/ssh_config; echo RemoteCommand tmux) >~/plain")
