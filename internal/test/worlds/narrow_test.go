@@ -85,7 +85,7 @@ func (l *load) write(seconds int) (lag time.Duration) {
 		if l.written%largeCall != 0 {
 			continue
 		}
-		l.begin(l.small, 0, 1)
+		l.begin(l.small, l.written/largeCall, 1) // writes of one byte would wait for each other, and pile up at a distance
 		l.progress = append(l.progress, mark{time.Now(), executed(l.Replicas[1])})
 		own := executed(l.slow)
 		if i := slices.IndexFunc(l.progress, func(m mark) bool { return m.executed > own }); i >= 0 {
