@@ -99,7 +99,7 @@ ONE_THREAD := -cpu 1
 export GORACE ?= atexit_sleep_ms=20
 
 # The third tier notes in this directory which parts the tree has passed.
-PASSED = bin/tiers/passed/$(shell GOFLAGS='$(subst ',,$(GOFLAGS))' .ci/tree $(BRIEF),$(BFSD_SIZE),$(BFSD_SEED))
+PASSED = bin/tiers/passed/$(shell GOFLAGS='$(subst ',,$(GOFLAGS))' .ci/tree $(BRIEF),$(BFSD_SIZE),$(BFSD_SEED),$(FUZZTIME))
 unpassed = $(filter-out $(addprefix hours/,$(notdir $(wildcard $(PASSED)/*) $(WITHOUT))),$(hours))
 
 PARTS := $(first) $(long) $(hours) $(others)

@@ -31,6 +31,7 @@ func TestTheThirdTierResumes(t *testing.T) {
 		{"old", "hours/b FAILS=b", "b"}, // a failure cancels the earlier pass
 		{"old", "test-hours", "b"},
 		{"new", "test-hours BRIEF=1", "a b"},
+		{"new", "test-hours FUZZTIME=1s", "a b"},
 		{"new", "test-hours BFSD_SIZE=1", "a b"},
 		{"new", "test-hours GOFLAGS=-short", "a b"},
 		{"new", "test-hours WITHOUT=a", "b"},
