@@ -36,6 +36,7 @@ until [ -e /root/stop ]; do
   echo $n >&3
   sync /mnt/bfsd/journal
   echo $n >>/root/written
+  sleep 0.1 # leaves processor time to the upgrade
 done
 touch /root/ended`
 
