@@ -84,9 +84,9 @@ RARE_GC := GOGC=400
 # Each of these functions takes packages, and gives a command that takes the flags of go test.
 go-test = .ci/go-test $(EVENTS) "$(1)" -timeout $(call in,long,70m)$(call in,hours,12h) -p 1 $(TIMED)
 seeded = BFSD_COMMIT_SEED=$(COMMIT_SEED) RAPID_SEED=$(COMMIT_SEED) $(go-test)
-# asking selects the tests that ask for the running tier, by these functions of package tier.
-asking = names=$$($(SUITE) $(@D)) && $(call seeded,$(filter $(call holding,tier\.($(2))),$(1))) -run "$$names"
-whole = $(if $(call in,hours,$(BRIEF)),$(call asking,$(1),Hours|Stretch),$(seeded))
+# asking selects the tests that ask for the running tier, by these functions of package tier. So no tier repeats the one before it.
+asking = names=$$($(SUITE) $(if $(FULL),large,$(@D))) && $(call seeded,$(filter $(call holding,tier\.($(2))),$(1))) -run "$$names"
+whole = $(if $(call in,hours,yes),$(call asking,$(1),Hours|Stretch|Third),$(seeded))
 product = $(product.$(@D))
 product.first = $(RARE_GC) BFSD_TIER= go test -json -vet=off -timeout 30m $(TIMED) $(1)
 product.long = $(call asking,$(1),Long|Slow|Pick)

@@ -1,6 +1,7 @@
 // Command suite serves make test and make test-long. Its files are the output of go test -json.
 //
 //	suite long              prints the pattern that selects the tests of make test-long
+//	suite large             prints that of make test-hours
 //	suite hours             prints that of make test-hours BRIEF=1
 //	suite show              prints the results and failures in its standard input
 //	suite late FILE...      prints the arguments of go test that repeat the tests which ran out of time
@@ -16,7 +17,7 @@ import (
 	"strings"
 )
 
-var errUsage = errors.New("usage: suite long | suite hours | suite show | suite late FILE | suite report FILE | suite census FILE")
+var errUsage = errors.New("usage: suite long | suite large | suite hours | suite show | suite late FILE | suite report FILE | suite census FILE")
 
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {
@@ -28,11 +29,11 @@ func main() {
 func run(args []string, out io.Writer) error {
 	if len(args) == 1 && selectors[args[0]] != nil {
 		names, err := testsOf(args[0], os.DirFS("."))
-		if err != nil {
-			return err
-		}
-		fmt.Fprintf(out, "^(%s)$\n", strings.Join(names, "|"))
-		return nil
+		return printPattern(out, names, err)
+	}
+	if len(args) == 1 && args[0] == "large" {
+		names, err := largeTests(os.DirFS("."))
+		return printPattern(out, names, err)
 	}
 	if len(args) == 1 && args[0] == "show" {
 		return show(os.Stdin, out)
@@ -60,4 +61,12 @@ func run(args []string, out io.Writer) error {
 		return errUsage
 	}
 	return nil
+}
+
+// printPattern prints the pattern that selects these tests, unless the search for them has failed.
+func printPattern(out io.Writer, names []string, err error) error {
+	if err == nil {
+		fmt.Fprintf(out, "^(%s)$\n", strings.Join(names, "|"))
+	}
+	return err
 }

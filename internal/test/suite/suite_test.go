@@ -22,6 +22,20 @@ func TestLongTestsAreFound(t *testing.T) {
 	}
 }
 
+func TestLargeTestsAreFoundThroughTheirHelpers(t *testing.T) {
+	names, err := largeTests(fstest.MapFS{
+		"a/a_test.go": source(`func TestOwn(t *T) { tier.Hours(t) }; func TestLong(t *T) { tier.Long(t); other() }; func other() { other() }
+			func TestHelper(t *T) { outer() }; func TestMethod(t *T) { new(site).fill() }; func TestTable(t *T) { _ = rows }`),
+		"a/helpers_test.go": source(`func outer() { inner() }; func inner() { outer(); _ = tier.Stretch(1, 2) }
+			func (site) fill() { tier.Third() }; var rows = []func(*T){tier.Hours}`),
+		"b/b_test.go": source(`func outer() {}; func TestElsewhere(t *T) { outer() }`),
+		"c/c_test.go": source(`func TestMain(m *M) { size = tier.Stretch(1, 2) }; func TestAfterMain(t *T) {}`),
+	})
+	if want := []string{"TestAfterMain", "TestHelper", "TestMethod", "TestOwn", "TestTable"}; err != nil || !slices.Equal(names, want) {
+		t.Errorf("found %q, %v; want %q", names, err, want)
+	}
+}
+
 func TestATierThatNoTestOwnsIsRefused(t *testing.T) {
 	for _, body := range []string{`func helper(t *T) { tier.Long(t) }`, `var seeds = tier.Pick(1, 2)`, `func FuzzIt(f *F) { tier.Long(f) }`} {
 		if _, err := testsOf("long", fstest.MapFS{"a_test.go": source(body)}); err == nil || !strings.Contains(err.Error(), "a_test.go:3") {

@@ -3,8 +3,9 @@
 // unless its package is no part of the product (TOOLS in internal/test/tiers.mk).
 //
 // make test-long selects each test whose function calls Long, Slow or Pick, so it must call
-// these itself, not through a helper. make test-hours runs all tests, and its brief form those that
-// call Hours. internal/test/suite checks that no test escapes the three.
+// these itself, not through a helper. make test-hours selects each test that calls Hours, Stretch or
+// Third, also through helpers in its own directory. Its brief form selects those that call Hours.
+// internal/test/suite checks that no test escapes the three.
 package tier
 
 import (
