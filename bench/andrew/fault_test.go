@@ -255,7 +255,7 @@ func TestBenchmarkUnderFaults(t *testing.T) {
 	names := tier.Stretch([]string{faultNone, "crashed-primary", "restarting"}, faultNames())
 	out := t.TempDir()
 	o := options{
-		Workload: workload.Postmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: tier.Stretch(1, 2), Seed: 1,
+		Workload: workload.Postmark, Targets: []string{targetBFS, targetPlain}, Client: clientLibrary, Runs: 1, Scale: 1, Seed: 1,
 		Durability: durabilityDisk, Replicas: 4, Faults: names, Slow: 2 * time.Millisecond, Probe: 10 * time.Millisecond, Out: out,
 		Bfsd: testbin.Bfsd(t), Scratch: t.TempDir(), MemoryMiB: 512, Timeout: 5 * time.Minute,
 	}

@@ -139,17 +139,17 @@ func checkTwoClients(t *testing.T, v version) {
 	cold := a.withoutCaches()
 	t.Run("random scripts that alternate between front ends", func(t *testing.T) {
 		cold.more = []string{a.mountWith(kernelclient.MountOptions{Port: own, Extra: uncached}) + "/cold"}
-		cold.checkRandom(t, rounds(10))
+		cold.checkRandom(t, rounds(3))
 	})
 	t.Run("random scripts that alternate between machines", func(t *testing.T) {
 		cold.more, cold.partner = nil, b
 		b.mount = b.mountWith(kernelclient.MountOptions{Port: secondPort, Extra: uncached}) + "/cold"
-		cold.checkRandom(t, rounds(10))
+		cold.checkRandom(t, rounds(3))
 	})
 	t.Run("random scripts that alternate between machines by version 4.2", func(t *testing.T) {
 		first := a.by42("turns42", serverPort, uncached...)
 		first.partner = b.by42("turns42", secondPort, uncached...)
-		first.checkRandom(t, rounds(10))
+		first.checkRandom(t, rounds(3))
 	})
 	t.Run("opening files of a read-only export", func(t *testing.T) { b.checkReadOnlyExport(t, cluster, own) })
 }

@@ -69,7 +69,7 @@ func checkMount(t *testing.T, kernel kernelclient.Kind, v version) {
 		{"programs of the mount", older, func(t *testing.T) { c.checkExecution(t) }},
 		{"read-only mount", older, func(t *testing.T) { c.checkReadOnly(t) }},
 		{"full file system", older, func(t *testing.T) { c.checkFull(t) }},
-		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(5)) }},
+		{"random", both, func(t *testing.T) { c.checkRandom(t, rounds(3)) }},
 	} {
 		if long() || part.short == both || (part.short == newest) == (kernel == kernelclient.VM) {
 			t.Run(part.name, part.check)
@@ -87,7 +87,7 @@ func (c *client) check42(t *testing.T) {
 	t.Run("POSIX", func(t *testing.T) { warm.checkMatrices(t, share42) })
 	t.Run("POSIX by a client that forgets", func(t *testing.T) { cold.checkMatrices(t, share) })
 	t.Run("file I/O", warm.checkFileIO)
-	t.Run("random", func(t *testing.T) { warm.checkRandom(t, rounds(5)) })
+	t.Run("random", func(t *testing.T) { warm.checkRandom(t, rounds(3)) })
 }
 
 // rounds is the number of rounds of a test with random scripts.

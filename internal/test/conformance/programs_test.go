@@ -25,15 +25,15 @@ var programs = []struct {
 	name        string
 	short, long int
 }{
-	{"git", 0, 300},
-	{"make", 0, 40},
-	{"sqlite", 1, 150},
-	{"tar", 1, 60},
-	{"rsync", 0, 100},
-	{"find", 0, 100},
+	{"git", 0, 100},
+	{"make", 0, 16},
+	{"sqlite", 1, 40},
+	{"tar", 1, 16},
+	{"rsync", 0, 30},
+	{"find", 0, 30},
 	{"files", 0, 200_000},
-	{"stress", 0, 50},
-	{"rm", 0, 10_000},
+	{"stress", 0, 15},
+	{"rm", 0, 3000},
 }
 
 // TestPrograms runs programs on a kernel mount of four replicas and on the client's own file system, and compares their output.

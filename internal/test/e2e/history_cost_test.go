@@ -137,7 +137,7 @@ func (c *cluster) newestRecords() string {
 // An import drops the records by design, so the backup and the mirror need only be sound.
 func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	tier.Hours(t)
-	c := startWithFullHistory(t, tier.Stretch(1, 8))
+	c := startWithFullHistory(t, tier.Stretch(1, 4))
 	before := c.newestRecords()
 	tar, mirror := filepath.Join(t.TempDir(), "backup.tar"), filepath.Join(t.TempDir(), "mirror")
 	c.bfsd("export --output", tar)

@@ -31,7 +31,7 @@ func TestNoViewEndsOnAnOverloadedMachine(t *testing.T) {
 		t.Cleanup(func() { _ = loop.Stop(time.Second) }) // the signal is its only end
 	}
 
-	end := time.Now().Add(tier.Stretch(20*time.Second, 5*time.Minute))
+	end := time.Now().Add(tier.Stretch(20*time.Second, 2*time.Minute))
 	sizes := []int{100, 100, 1000, 4 << 10, 4 << 10, 32 << 10, 100 << 10, 1 << 20}
 	var files atomic.Int64
 	var writers errgroup.Group

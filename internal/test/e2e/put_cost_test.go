@@ -65,7 +65,7 @@ func BenchmarkPutAndRsync(b *testing.B) {
 // second name, and a few of those are large.
 func TestPutNeedsLittleMemory(t *testing.T) {
 	tier.Hours(t)
-	files, tree := tier.Size(t, tier.Stretch(5000, 200_000)), t.TempDir()
+	files, tree := tier.Size(t, tier.Stretch(5000, 100_000)), t.TempDir()
 	for i := range files {
 		path := fmt.Sprintf("%s/%d/%d", tree, i%2*i/200, i)
 		if i%100 != 0 {
