@@ -6,7 +6,7 @@
 first := $(addprefix first/,commands libraries)
 long := $(addprefix long/,e2e deploy race worlds libraries tools conformance commands helm wirediff evicting faulty race-commands race-fsstate race-e2e seeds fuzz bench)
 # The third tier leaves out the parts that would only repeat the second.
-hours := $(addprefix hours/,e2e libraries guide conformance faults upgrades programs crash platforms deploy worlds tools commands mutations fuzz race race-commands wirediff evicting faulty seeds alone)
+hours := $(addprefix hours/,e2e platforms race mutations libraries guide deploy conformance upgrades fuzz worlds tools faults programs race-commands commands evicting crash wirediff faulty seeds alone)
 # No tier has these parts: each takes as long as a tier.
 others := hours/race-everywhere hours/race-libraries
 
