@@ -12,15 +12,15 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// make release builds the same bytes from the same sources in any directory. Each build starts with
-// an empty cache and compiles everything again.
+// make release builds the same bytes from the same sources in any directory. One build has the
+// cache that other tests have filled from other directories. The other compiles everything again.
 func TestReleaseIsReproducible(t *testing.T) {
 	tier.Hours(t)
 	var binaries [2][]byte
-	for i := range binaries {
+	for i, cache := range []string{os.Getenv("GOCACHE"), t.TempDir()} {
 		tree := sourceTree(t, t.TempDir())
 		cmd := exec.CommandContext(t.Context(), "make", "release")
-		cmd.Dir, cmd.Env = tree, append(os.Environ(), "GOCACHE="+t.TempDir())
+		cmd.Dir, cmd.Env = tree, append(os.Environ(), "GOCACHE="+cache)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("make release: %v\n%s", err, out)
 		}

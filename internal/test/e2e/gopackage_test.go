@@ -171,8 +171,8 @@ func TestGoInstallsBfsdFromADirectory(t *testing.T) {
 	o.sh(strings.Replace(o.block("=../bfsd"), "../bfsd", `"$TREE"`, 1) + o.block("go install") + "./bfsd version")
 }
 
-// A module cache of its own keeps the made-up repository out of the user's. With -trimpath,
-// the dependencies come from the release's build cache all the same.
+// A module cache of its own keeps the made-up repository out of the user's. With -trimpath and
+// the profile, the dependencies come from the release's build cache all the same.
 func TestGoInstallsBfsdFromAGitURL(t *testing.T) {
 	tier.Hours(t)
 	takeTurn(t)
@@ -188,6 +188,6 @@ git init -q --bare -b main "$SCRATCH/bfsd"
 	git -c user.name=test -c user.email=test@example.com commit -qm test
 )
 export GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)"
-export GOMODCACHE="$SCRATCH/modules" GOFLAGS='-modcacherw -trimpath -pgo=off'
+export GOMODCACHE="$SCRATCH/modules" GOFLAGS="-modcacherw -trimpath '-pgo=$TREE/cmd/bfsd/default.pgo'"
 ` + o.block("GOPRIVATE") + "go build -mod=mod .\n" + o.block("go install") + "./bfsd version")
 }
