@@ -110,7 +110,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)
-	harness.Fill(t, c, root, tier.Stretch(8, 16))
+	harness.Fill(t, c, root, 8)
 	for i := range 30 { // past a checkpoint that the dead replica has signed
 		if _, err := c.WriteFile(t.Context(), root, fmt.Sprint("before ", i), []byte("x"), 0o644); err != nil {
 			t.Fatal(err)
@@ -120,7 +120,7 @@ func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
 	if err := os.RemoveAll(m.dirs["replica 2"]); err != nil {
 		t.Fatal(err)
 	}
-	calls, stop := m.Load(m.nfs)
+	calls, stop := m.Load(m.nfs, tier.Stretch(harness.Rest, 0))
 	code, out, errs := cliRun(t, "init", "--replace", "2", "--dir", m.admin)
 	if code != exit.OK {
 		t.Fatalf("bfsd init --replace exits with %d: %s%s", code, out, errs)

@@ -52,7 +52,7 @@ func BenchmarkRecovery(b *testing.B) {
 		b.ReportMetric(load.Seconds()/float64(b.N), "s-to-serve")
 	})
 	b.Run("transfer", func(b *testing.B) {
-		calls, stop := s.Load(addr)
+		calls, stop := s.Load(addr, 0)
 		defer stop()
 		var with, without, longest, took, receiver, senders float64
 		for b.Loop() {

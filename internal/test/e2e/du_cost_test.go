@@ -132,10 +132,10 @@ func BenchmarkDuOfColdFiles(b *testing.B) {
 		b.ReportMetric(peakMiB(b, replica)-before, "replica-growth-MiB")
 
 		c.forgetFiles()
-		calls, stop := c.Load(c.nfs) // the first writes wait for the restarted replicas
+		calls, stop := c.Load(c.nfs, 0) // the first writes wait for the restarted replicas
 		harness.Await(b, "the first writes", func() bool { return calls.Load() > 20 }, c.gateway.Output.String)
 		stop()
-		_, stop = c.Load(c.nfs)
+		_, stop = c.Load(c.nfs, 0)
 		beside, _ := c.timeDu(files)
 		b.ReportMetric(stop().Seconds(), "longest-write-s")
 		b.ReportMetric(beside, "beside-writer-s")

@@ -160,7 +160,7 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 
 	t.Log(c.bfsd("log-policy"))
 	says(t, c.bfsd("log --summary"), "the history was full", "(unknown)")
-	_, stop := c.Load(c.nfs)
+	_, stop := c.Load(c.nfs, tier.Stretch(harness.Rest, 0))
 	defer stop()
 	for _, search := range historySearches {
 		c.searchHistory(search.command)
@@ -174,7 +174,7 @@ func BenchmarkSearchOfAFullHistory(b *testing.B) {
 	for b.Loop() {
 		for _, search := range historySearches {
 			c.emptyCaches()
-			_, stop := c.Load(c.nfs)
+			_, stop := c.Load(c.nfs, 0)
 			began := time.Now()
 			lines := c.searchHistory(search.command)
 			took := time.Since(began)

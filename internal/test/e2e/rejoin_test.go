@@ -70,7 +70,7 @@ func TestAnEmptyReplicaJoinsUnderLoad(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, "replica-2", "store")); err != nil {
 		t.Fatal(err)
 	}
-	calls, stop := s.Load(addr)
+	calls, stop := s.Load(addr, tier.Stretch(harness.Rest, 0))
 	harness.Await(t, "the load to begin", func() bool { return calls.Load() > 2 }, func() string { return fmt.Sprint(calls.Load()) })
 	began, before := time.Now(), calls.Load()
 	s.StartReplica(dir, 2)

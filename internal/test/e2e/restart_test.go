@@ -25,7 +25,7 @@ func (c *cluster) leader() (view uint64, primary int) {
 
 // underLoad checks that small files are written before and after a fault, and that no call fails.
 func (c *cluster) underLoad(fault func()) {
-	calls, stop := c.Load(c.nfs)
+	calls, stop := c.Load(c.nfs, tier.Stretch(harness.Rest, 0))
 	goesOn := func() {
 		want := calls.Load() + 10
 		harness.Await(c.T, "calls", func() bool { return calls.Load() >= want }, func() string { return fmt.Sprint(c.ask()) })

@@ -11,7 +11,6 @@ import (
 
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/kit"
-	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
 )
 
@@ -44,20 +43,18 @@ func (s *Site) Library(addr string) *nfsclient.Client {
 	return c.As(0, 0)
 }
 
-// Load writes small files in sequence until stop is called, which returns the longest call and their number. Every call
-// must succeed. Only benchmarks and make test-hours write without a rest.
-func (s *Site) Load(addr string) (calls *atomic.Int64, stop func() (longest time.Duration)) {
+// Rest is the pause between the files of a Load that leaves the processor to other tests.
+const Rest = 50 * time.Millisecond
+
+// Load writes small files in sequence, with a rest after each, until stop is called, which returns the longest call and their
+// number. Every call must succeed.
+func (s *Site) Load(addr string, rest time.Duration) (calls *atomic.Int64, stop func() (longest time.Duration)) {
 	s.T.Helper()
 	root, c := s.MountLibrary(addr)
 	ctx, cancel := context.WithCancel(s.T.Context())
 	ended := make(chan struct{})
 	calls = new(atomic.Int64)
 	var longest time.Duration
-	rest := tier.Stretch(50*time.Millisecond, 0)
-	_, benchmark := s.T.(*testing.B)
-	if benchmark {
-		rest = 0
-	}
 	s.T.Cleanup(func() { <-ended })
 	go func() {
 		defer close(ended)

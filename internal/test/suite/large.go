@@ -1,24 +1,31 @@
 package main
 
 import (
+	"fmt"
 	"go/ast"
 	"go/token"
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 )
 
 // A symbol is a name in one directory. Methods and fields of equal name share a symbol, which can only select too many tests.
 type symbol struct{ dir, name string }
 
 // largeTests returns the names of the tests that do more in the third tier than in the second: they ask package tier themselves,
-// or through the declarations of their directory.
+// or through the declarations of their directory. To ask outside a test file is an error, because other directories can call that code.
 func largeTests(tree fs.FS) (names []string, err error) {
 	users := map[symbol][]symbol{}
 	isTest := map[symbol]bool{}
 	var asking []symbol
 	err = eachDeclaration(tree, func(files *token.FileSet, decl ast.Decl) error {
-		dir := path.Dir(files.Position(decl.Pos()).Filename)
+		file := files.Position(decl.Pos()).Filename
+		dir := path.Dir(file)
+		use := firstUse(decl, []string{"Hours", "Stretch", "Third"})
+		if use.IsValid() && !strings.HasSuffix(file, "_test.go") {
+			return fmt.Errorf("%v: make cannot tell which tests this belongs to: let them pass the size, or call tier.Deadline", files.Position(use))
+		}
 		for _, name := range declared(decl) {
 			user := symbol{dir, name}
 			for node := range ast.Preorder(decl) {
@@ -27,7 +34,7 @@ func largeTests(tree fs.FS) (names []string, err error) {
 					users[used] = append(users[used], user)
 				}
 			}
-			if firstUse(decl, []string{"Hours", "Stretch", "Third"}).IsValid() {
+			if use.IsValid() {
 				asking = append(asking, user)
 			}
 			if name == testName(decl) {

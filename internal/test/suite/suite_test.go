@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -33,6 +34,18 @@ func TestLargeTestsAreFoundThroughTheirHelpers(t *testing.T) {
 	})
 	if want := []string{"TestAfterMain", "TestHelper", "TestMethod", "TestOwn", "TestTable"}; err != nil || !slices.Equal(names, want) {
 		t.Errorf("found %q, %v; want %q", names, err, want)
+	}
+}
+
+func TestASizeInASharedPackageIsRefused(t *testing.T) {
+	_, err := largeTests(fstest.MapFS{"kit.go": source(`func Fill() { _ = tier.Stretch(1, 2) }`)})
+	if err == nil || !strings.Contains(err.Error(), "kit.go:3") {
+		t.Errorf("want an error with the line, got %v", err)
+	}
+	for _, tree := range []fs.FS{fstest.MapFS{"kit.go": source(`func Wait() { _ = tier.Deadline(1, 2) }`)}, os.DirFS("../../..")} {
+		if _, err := largeTests(tree); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

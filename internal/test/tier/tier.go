@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 )
 
 const (
@@ -82,6 +83,9 @@ func Stretch[T any](usual, full T) T {
 	}
 	return full
 }
+
+// Deadline is Stretch for the time after which a test counts as stuck. It selects no test, so shared packages may call it.
+func Deadline(usual, full time.Duration) time.Duration { return Stretch(usual, full) }
 
 // Size returns BFSD_SIZE, or else usual. Each test or benchmark that calls it says what it counts:
 // worlds, crashes, seconds or MiB.
