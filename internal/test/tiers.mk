@@ -29,7 +29,7 @@ part.worlds          = $(call whole,$(T)/worlds)
 part.tools           = $(call whole,$(filter-out $(addprefix $(T)/,e2e deploy helm conformance wirediff worlds),$(TOOLS)))
 part.evicting        = $(SMALL)$(if $(FULL),long) $(call go-test,./fsstate) $(call in,long,-run Random) -args -evict
 part.faulty          = $(call go-test,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
-part.race            = $(SMALL) $(call raced,$(RACED)) $(ONE_THREAD) $(call in,long,-skip)$(call in,hours,-run) '$(SEQUENTIAL)'
+part.race            = $(SMALL) $(call raced,$(filter $(call in,long,%)$(call in,hours,$(WITH_SEQUENTIAL)),$(RACED))) $(ONE_THREAD) $(call in,long,-skip)$(call in,hours,-run) '$(SEQUENTIAL)'
 part.race-commands   = $(SMALL) $(call raced,./cmd/bfsd) $(ONE_THREAD) $(call in,long,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
 part.race-fsstate    = $(SMALL) $(call raced,./fsstate) -run SnapshotsAnswer
 part.race-e2e        = BFSD_TIER=long BFSD_RACE=1 $(call go-test,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
@@ -51,6 +51,7 @@ ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoVi
 hours/alone: | $(filter-out hours/alone,$(filter $(hours),$(MAKECMDGOALS)))
 # The race detector makes these tests slow, and they do one thing at a time. So only the third tier races them.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable|CommandsChangeOnlyWhatTheyName|EveryClusterFileProves
+WITH_SEQUENTIAL = $(call holding,^func Test\w*($(SEQUENTIAL)))
 
 # holding lists the packages whose Go files match a pattern.
 holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(1)' bench cmd deploy files fsstate internal nfs replica))))
