@@ -17,5 +17,8 @@ for stressor in access chdir chmod chown dentry dir dirdeep fcntl filename flock
 		cat "$scratch/stress"
 	}
 done
+# The stressor readahead closes an unlinked file with READs in flight. Linux removes the file's .nfs name only after those,
+# so the stressor's own rmdir may come too early. The directory must be empty by now.
+find . -maxdepth 1 -name 'tmp-stress-ng-readahead-*' -exec rmdir {} +
 rm -f ./*-verify.state
 ls "$dir"
