@@ -67,6 +67,10 @@ func TestUpIsMountedOnItsOwnMachine(t *testing.T) {
 				tier.Hours(t)
 			}
 			g, binary := machineOf(t, harness.NewSite(t), kind)
+			// bfsd up gives its five processes two minutes to start.
+			if err := g.Prefer(); err != nil {
+				t.Logf("a busy host may fail this test: %v", err)
+			}
 			t.Log(harness.RunScript(t, g, inBackground(binary+" up --dir /mnt/data")+plainMount+
 				"echo hello >/mnt/own/file; flock /mnt/own/file grep -x hello /mnt/own/file; umount /mnt/own; uname -r"))
 		})
