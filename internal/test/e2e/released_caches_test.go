@@ -16,7 +16,9 @@ import (
 func TestReleasedGatewaysKeepCachingBelowAnExport(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	t.Run(lastRelease, func(t *testing.T) { gatewaysKeepCaching(t, lastRelease) })
+	for _, commit := range []string{lastRelease, release08} { // the last release has today's level
+		t.Run(commit, func(t *testing.T) { gatewaysKeepCaching(t, commit) })
+	}
 	for _, commit := range []string{release06, releases.Commit("0.7")} {
 		t.Run(commit, func(t *testing.T) {
 			tier.Hours(t)

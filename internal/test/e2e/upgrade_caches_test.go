@@ -10,7 +10,7 @@ import (
 	"bfsd/nfs/nfs3"
 )
 
-// neighbours are a gateway of the last release and one of today's, which share a file.
+// neighbours are a gateway of an earlier release and one of today's, which share a file.
 type neighbours struct {
 	*cluster
 	old, today neighbour

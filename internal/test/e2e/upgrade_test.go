@@ -19,8 +19,19 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
+	rollingUpgradeFrom(t, lastRelease)
+}
+
+// The same from a release with a lower feature level, which rises under load after the last replica.
+func TestRollingUpgradeToANewFeatureLevel(t *testing.T) {
+	tier.Long(t)
+	takeTurn(t)
+	rollingUpgradeFrom(t, release08)
+}
+
+func rollingUpgradeFrom(t *testing.T, commit string) {
 	u := newCluster(harness.NewSite(t))
-	old := testbin.Commit(t, lastRelease)
+	old := testbin.Commit(t, commit)
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
 	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_9"})
