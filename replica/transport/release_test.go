@@ -16,6 +16,9 @@ func TestAReplicaRemembersTheReleaseOfAClientThatHasLeft(t *testing.T) {
 	}{
 		{Release, newest, Release, false},
 		{"0.10", newest, "0.10", false},
+		{"0.9", newest, "0.9", true}, // later than 0.10 as text
+		{"0.100", newest, "0.100", false},
+		{"1.0", newest, "1.0", false},
 		{"0.6", newest, "0.6", true},
 		{"", versionOfRelease05, "0.5", true},
 		{"", versionOfRelease05 - 1, "0.4 or earlier", true},

@@ -3,7 +3,7 @@
 
 image:
   repository: bfsd # yours, from make image
-  tag: "" # default: the chart's appVersion
+  tag: "" # in quotes, or YAML reads 0.10 as 0.1; default: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 

@@ -17,6 +17,8 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		return observe.ClientRelease{Release: "0.5", Outdated: true, Clients: ids}
 	}
 	current := observe.ClientRelease{Release: "0.6", Clients: []uint32{100, 101}}
+	nine := observe.ClientRelease{Release: "0.9", Outdated: true, Clients: []uint32{100}}
+	ten := observe.ClientRelease{Release: "0.10", Clients: []uint32{100}}
 	const same = "run the same"
 	for _, tc := range []struct {
 		name      string
@@ -29,6 +31,8 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		{"an operator's command", [4]observe.ClientRelease{old(102), old(102)}, same, "admin"},
 		{"a liar", [4]observe.ClientRelease{old(100, 100), current, current, current}, same, "desk"},
 		{"replicas that have missed its upgrade", [4]observe.ClientRelease{current, current, old(101), old(101)}, same, "vault"},
+		{"a gateway of 0.9", [4]observe.ClientRelease{nine, nine}, `gateway "desk": it ran release 0.9`, same},
+		{"its upgrade to 0.10", [4]observe.ClientRelease{ten, ten, nine, nine}, same, "desk"},
 		{"no backup since the start", [4]observe.ClientRelease{}, `do not know the release of "vault"`, "desk"},
 	} {
 		var report Report

@@ -13,9 +13,11 @@ import (
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/releases"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
+	"bfsd/replica/transport"
 )
 
 // Each package contains everything that a working cluster needs.
@@ -56,6 +58,21 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			checkManual(t, prefix)
 			useCluster(t, filepath.Join(prefix, "bin/bfsd"))
 		})
+	}
+}
+
+// Otherwise apt would not upgrade to it. As text, 0.10 comes before 0.9.
+func TestThePackageIsLaterThanThoseOfAllReleases(t *testing.T) {
+	tier.Long(t)
+	archive := onlyFile(t, buildPackages(t), "bfsd_"+transport.Release+"_*.deb")
+	version := strings.TrimSpace(outputOf(t, "dpkg-deb", "--field", archive, "Version"))
+	if version != transport.Release {
+		t.Errorf("the package has version %s, want %s", version, transport.Release)
+	}
+	for _, earlier := range releases.Numbers() {
+		if err := exec.CommandContext(t.Context(), "dpkg", "--compare-versions", version, "gt", earlier).Run(); err != nil {
+			t.Errorf("dpkg does not take %s for later than %s: %v", version, earlier, err)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/releases"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/transport"
 )
 
 const deployDir = "../../../deploy/"
@@ -44,6 +45,31 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 	} {
 		if !strings.Contains(kit.Read(t, deployDir+"kubernetes/"+file), want) {
 			t.Errorf("%s lacks %s", file, want)
+		}
+	}
+}
+
+// Without quotes, YAML reads 0.10 as the number 0.1, which is another release.
+func TestChartKeepsEveryDigitOfARelease(t *testing.T) {
+	chart := kit.Read(t, deployDir+"helm/bfsd/Chart.yaml")
+	if want := "\nversion: " + transport.Release + ".0\nappVersion: \"" + transport.Release + "\"\n"; !strings.Contains(chart, want) {
+		t.Errorf("Chart.yaml lacks %q", want)
+	}
+	helm := prereq.Program(t, "helm")
+	for _, c := range []struct{ set, values, want string }{
+		{want: `image: "bfsd:` + transport.Release + `"`},
+		{set: "image.tag=0.10", want: `image: "bfsd:0.10"`},
+		{set: "image.tag=next,gateway.imageTag=0.10", want: `image: "bfsd:0.10"`},
+		{values: `image: {tag: "0.10"}`, want: `image: "bfsd:0.10"`},
+		{values: "image: {tag: 0.10}", want: "want string"},
+		{values: "gateway: {imageTag: 0.10}", want: "want string"},
+	} {
+		cmd := exec.CommandContext(t.Context(), helm, "template", deployDir+"helm/bfsd", "--kube-version=1.29.0",
+			"--set=gateway.nodes.a=100", "--set="+c.set, "--values=-")
+		cmd.Stdin = strings.NewReader(c.values)
+		out, err := cmd.CombinedOutput()
+		if !strings.Contains(string(out), c.want) || strings.Contains(string(out), `bfsd:0.1"`) {
+			t.Errorf("%+v: %v\n%s", c, err, out)
 		}
 	}
 }

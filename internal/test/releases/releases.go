@@ -24,6 +24,12 @@ func columns() (numbers, commits []string) {
 	return numbers, commits
 }
 
+// Numbers returns the numbers of all releases, oldest first.
+func Numbers() []string {
+	numbers, _ := columns()
+	return numbers
+}
+
 // Commits returns the commits of all releases, oldest first.
 func Commits() []string {
 	_, commits := columns()
