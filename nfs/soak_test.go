@@ -46,7 +46,7 @@ const (
 func TestSoak(t *testing.T) {
 	tier.Slow(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the limit on the heap includes garbage
-	seed, budget := tier.Seed(t, tier.OfCommit(t)), cmp.Or(*soakTime, tier.Stretch(2*time.Second, time.Minute))
+	seed, budget := tier.Seed(t, tier.Drawn(t)), cmp.Or(*soakTime, tier.Stretch(2*time.Second, time.Minute))
 	g := &group{fs: fsstate.New(fsstate.Config{
 		Seed: fsstate.Seed{1}, Mode: 0o777, MaxBytes: 32 << 20, MaxInodes: 2000, Duplicates: 1000,
 		Exports: []fsstate.Export{{Path: "/"}, {Path: "/squashed", Squash: fsstate.SquashAll, AnonUID: 70}, {Path: "/readonly", ReadOnly: true}},

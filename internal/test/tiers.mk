@@ -1,44 +1,95 @@
-# The three tiers of the tests, and their parts (TESTING.md). The Makefile at the top includes this file.
+# The tiers of the tests, and their parts (TESTING.md). The Makefile at the top includes this file.
 #
 # A part runs alone as TIER/PART, such as: make long/worlds
+# It sets BFSD_TIER, and each test decides by that whether it runs, and at which size (package tier).
 
 # The parts of each tier. The slowest start first.
-first := $(addprefix first/,commands libraries)
-long := $(addprefix long/,e2e deploy race worlds libraries tools conformance commands helm wirediff evicting faulty race-commands race-fsstate race-e2e seeds fuzz bench)
-# The third tier leaves out the parts that would only repeat the second.
-hours := $(addprefix hours/,e2e platforms race mutations libraries guide deploy conformance upgrades fuzz worlds tools faults programs race-commands commands evicting crash wirediff faulty seeds alone)
+first := first/commands first/libraries
+check := check/e2e check/libraries check/worlds check/tools check/conformance check/commands check/deploy check/helm \
+	check/wirediff check/faulty check/seeds check/mutations
+race  := long/race long/race-commands long/race-fsstate long/race-e2e
+long  := long/e2e long/deploy $(race) long/worlds long/libraries long/tools long/conformance long/commands long/helm \
+	long/wirediff long/evicting long/faulty long/seeds long/mutations long/fuzz long/bench
+hours := hours/e2e hours/platforms hours/race hours/mutations hours/libraries hours/guide hours/deploy hours/conformance \
+	hours/upgrades hours/fuzz hours/worlds hours/tools hours/faults hours/programs hours/race-commands hours/commands \
+	hours/evicting hours/crash hours/helm hours/wirediff hours/faulty hours/race-fsstate hours/race-e2e hours/seeds hours/bench hours/alone
 # No tier has these parts: each takes as long as a tier.
 others := hours/race-everywhere hours/race-libraries
 
-# What each part runs.
-part.libraries       = $(call product,$(LIBRARIES)) $(call in,long hours,-p 2)
-part.commands        = $(call product,$(call in,first,$(E2E)) $(COMMANDS)) -p 1 -count=1
-part.e2e             = $(call product,$(E2E)) $(call in,hours,-skip '$(FAULTS)|$(CRASH)|$(UPGRADES)|$(PLATFORMS)|$(ALONE)')
-part.faults          = $(call product,$(E2E)) -run '$(FAULTS)'
-part.crash           = $(call product,$(E2E)) -run '$(CRASH)'
-part.upgrades        = $(call product,$(E2E)) -run '$(UPGRADES)'
-part.alone           = $(call product,$(E2E)) -run '$(ALONE)'
-part.deploy          = $(call whole,$(T)/deploy) $(call in,hours,-skip '$(GUIDE)')
-part.guide           = $(call whole,$(T)/deploy) -run '$(GUIDE)'
-part.helm            = $(call whole,$(T)/helm)
-part.platforms       = $(call whole,$(T)/helm $(E2E)) -run '$(PLATFORMS)'
-part.conformance     = $(call whole,$(T)/conformance) $(call in,hours,-skip '^TestPrograms$$')
-part.programs        = $(call whole,$(T)/conformance) -run '^TestPrograms$$'
-part.wirediff        = $(call whole,$(T)/wirediff)
-part.worlds          = $(call whole,$(T)/worlds)
-part.tools           = $(call whole,$(filter-out $(addprefix $(T)/,e2e deploy helm conformance wirediff worlds),$(TOOLS)))
-part.evicting        = $(SMALL)$(if $(FULL),long) $(call go-test,./fsstate) $(call in,long,-run Random) -args -evict
-part.faulty          = $(call go-test,./replica ./internal/server) -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
-part.race            = $(SMALL) $(call raced,$(filter $(call in,long,%)$(call in,hours,$(WITH_SEQUENTIAL)),$(RACED))) $(ONE_THREAD) $(call in,long,-skip)$(call in,hours,-run) '$(SEQUENTIAL)'
-part.race-commands   = $(SMALL) $(call raced,./cmd/bfsd) $(ONE_THREAD) $(call in,long,-run 'FirstDay|UpComesBack|MetricsAreAsDocumented')
-part.race-fsstate    = $(SMALL) $(call raced,./fsstate) -run SnapshotsAnswer
-part.race-e2e        = BFSD_TIER=long BFSD_RACE=1 $(call go-test,$(E2E)) -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
-part.race-everywhere = BFSD_TIER=long BFSD_RACE=1 $(call raced,./cmd/bfsd $(E2E) ./bench/...)
-part.race-libraries  = BFSD_TIER=long $(call raced,$(RACED)) $(ONE_THREAD)
-part.seeds           = for s in fs kv; do $(BIN) sim --service $$s --seeds 1000 --within $(if $(FULL),30m,30s) --from $(COMMIT_SEED) || exit; done
-part.fuzz            = BFSD_TIER= .ci/fuzz $(call in,long,10s 1)$(call in,hours,$(if $(FULL),$(FUZZTIME),2s))
-part.bench           = $(MAKE) --no-print-directory bench-quick OBS=bin/observations
-part.mutations       = BFSD_TIER= BFSD_BINARY= .ci/mutate
+# What each part runs. A row with % holds in every tier that has no row of its own.
+
+first/libraries:       RUN = $(RARE_GC) $(GO_TEST) $(LIBRARIES)
+first/commands:        RUN = $(RARE_GC) $(TEST) ./internal/test/e2e $(COMMANDS)
+%/libraries:           RUN = $(TEST) -p 2 $(LIBRARIES)
+%/commands:            RUN = $(TEST) $(COMMANDS)
+%/tools:               RUN = $(TEST) $(TOOLS)
+%/worlds:              RUN = $(TEST) ./internal/test/worlds
+%/wirediff:            RUN = $(TEST) ./internal/test/wirediff
+%/faulty:              RUN = $(TEST) ./replica ./internal/server -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
+
+%/e2e:                 RUN = $(TEST) ./internal/test/e2e
+hours/e2e:             RUN = $(TEST) ./internal/test/e2e -skip '$(FAULTS)|$(CRASH)|$(UPGRADES)|$(PLATFORMS)|$(ALONE)'
+hours/faults:          RUN = $(TEST) ./internal/test/e2e -run '$(FAULTS)'
+hours/crash:           RUN = $(TEST) ./internal/test/e2e -run '$(CRASH)'
+hours/upgrades:        RUN = $(TEST) ./internal/test/e2e -run '$(UPGRADES)'
+hours/alone:           RUN = $(TEST) ./internal/test/e2e -run '$(ALONE)'
+hours/platforms:       RUN = $(TEST) ./internal/test/e2e ./internal/test/helm -run '$(PLATFORMS)'
+%/helm:                RUN = $(TEST) ./internal/test/helm
+hours/helm:            RUN = $(TEST) ./internal/test/helm -skip '$(PLATFORMS)'
+%/deploy:              RUN = $(TEST) ./internal/test/deploy
+hours/deploy:          RUN = $(TEST) ./internal/test/deploy -skip '$(GUIDE)'
+hours/guide:           RUN = $(TEST) ./internal/test/deploy -run '$(GUIDE)'
+%/conformance:         RUN = $(TEST) ./internal/test/conformance
+hours/conformance:     RUN = $(TEST) ./internal/test/conformance -skip '^TestPrograms$$'
+hours/programs:        RUN = $(TEST) ./internal/test/conformance -run '^TestPrograms$$'
+
+long/evicting:         RUN = $(SMALL) $(TEST) ./fsstate -run Random -args -evict
+hours/evicting:        RUN = BFSD_TIER=long $(TEST) ./fsstate -args -evict
+
+long/race:             RUN = $(SMALL) $(RACE) $(RACED) -skip '$(SEQUENTIAL)'
+hours/race:            RUN = $(SMALL) $(RACE) $(RACED)
+long/race-commands:    RUN = $(SMALL) $(RACE) ./cmd/bfsd -run 'FirstDay|UpComesBack|MetricsAreAsDocumented'
+hours/race-commands:   RUN = $(SMALL) $(RACE) ./cmd/bfsd
+%/race-fsstate:        RUN = $(SMALL) $(RACE) ./fsstate -run SnapshotsAnswer
+%/race-e2e:            RUN = BFSD_TIER=long BFSD_RACE=1 $(TEST) ./internal/test/e2e -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
+hours/race-everywhere: RUN = BFSD_TIER=long BFSD_RACE=1 CGO_ENABLED=1 $(TEST) -race -pgo=off ./cmd/bfsd ./internal/test/e2e ./bench/...
+hours/race-libraries:  RUN = BFSD_TIER=long $(RACE) $(RACED)
+
+check/seeds:           RUN = .ci/seeds
+long/seeds:            RUN = .ci/seeds $(SEED) 30s
+hours/seeds:           RUN = .ci/seeds $(SEED) $(SEEDTIME)
+%/mutations:           RUN = BFSD_TIER= BFSD_BINARY= .ci/mutate --quick
+hours/mutations:       RUN = BFSD_TIER= BFSD_BINARY= .ci/mutate
+long/fuzz:             RUN = BFSD_TIER= .ci/fuzz 10s 1
+hours/fuzz:            RUN = BFSD_TIER= .ci/fuzz $(FUZZTIME)
+%/bench:               RUN = $(MAKE) --no-print-directory bench-quick OBS=bin/observations
+
+# The commands.
+
+# This is go test, plus a second try after a frozen guest kernel, and a line about what the machine lacks.
+GO_TEST = go run ./internal/test/suite -timeout $(TIMEOUT)
+# Go does not know what the programs that a test starts depend on, so it must not reuse results.
+TEST = $(GO_TEST) -count=1 -p 1
+# The race detector needs a compilation of its own, which the profile would only make slower. With several threads, the timers of
+# simulated time crash it (go.dev/issue/78156). It finds races with one, too.
+RACE = CGO_ENABLED=1 $(TEST) -race -pgo=off -cpu 1
+# Where a test is several times slower than usual, the short and the slow tests run, at the sizes of the first tier.
+SMALL := BFSD_TIER= BFSD_SLOW=1
+# Most short tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
+RARE_GC := GOGC=400
+# The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
+export GORACE ?= atexit_sleep_ms=20
+
+# The packages. Each is in exactly one of these lists, or has a part of its own.
+
+# The tests of these build or run programs.
+COMMANDS := ./cmd/bfsd ./internal/admin/bench/workload
+LIBRARIES = $(shell go list ./... | grep -vE '^bfsd/(bench/|internal/test/|cmd/bfsd$$|internal/admin/bench/workload$$)')
+# These are no part of the product.
+TOOLS = $(shell go list ./bench/... ./internal/test/... | grep -vE '^bfsd/internal/test/(e2e|deploy|helm|conformance|wirediff|worlds)$$')
+# The race detector is for the libraries with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
+CONCURRENT = $(shell grep -rlE --include='*.go' '^\s+go \w|\.Go\b|sync\.(RW)?Mutex' deploy files fsstate internal nfs replica | xargs dirname | sed 's|^|bfsd/|')
+RACED = $(filter-out bfsd/fsstate bfsd/replica/sim,$(filter $(CONCURRENT),$(LIBRARIES)))
 
 # The third tier divides large packages by their tests' names, so that an interruption loses little.
 FAULTS := FaultyReplica|Outage|Partition|HugeDirectory|FailsOver|MountWaits|MountOfFourReplicas|DuringACopy|OwnGateways|WasCutOff|HasLostALock
@@ -51,114 +102,88 @@ ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoVi
 hours/alone: | $(filter-out hours/alone,$(filter $(hours),$(MAKECMDGOALS)))
 # The race detector makes these tests slow, and they do one thing at a time. So only the third tier races them.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable|CommandsChangeOnlyWhatTheyName|EveryClusterFileProves
-WITH_SEQUENTIAL = $(call holding,^func Test\w*($(SEQUENTIAL)))
 
-# holding lists the packages whose Go files match a pattern.
-holding = $(sort $(patsubst %/,./%,$(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata '$(1)' bench cmd deploy files fsstate internal nfs replica))))
-PACKAGES = $(call holding,^func (Test|Fuzz))
-T := ./internal/test
-E2E := $(T)/e2e
-# These packages are no part of the product. Only E2E has tests in the first tier.
-TOOLS = $(filter ./bench/% $(T)/%,$(PACKAGES))
-# The tests of these packages build or run programs. Go does not know what those depend on, so it must not reuse results (-count=1).
-COMMANDS := ./cmd/bfsd ./internal/admin/bench/workload
-LIBRARIES = $(filter-out $(TOOLS) $(COMMANDS),$(PACKAGES))
-# The race detector is for the product's packages with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
-RACED = $(filter-out ./fsstate ./replica/sim,$(filter $(LIBRARIES),$(call holding,^\s+go \w|\.Go\b|sync\.(RW)?Mutex)))
+# Seeds and sizes.
 
-# in gives its second argument if the running part belongs to one of the tiers in its first.
-in = $(if $(filter $(1),$(@D)),$(2))
+# A run draws one seed, which its parts inherit. make long/PART SEED=N repeats a part.
+ifndef SEED
+export SEED := $(shell echo $${BFSD_COMMIT_SEED:-$$((RANDOM * 32768 + RANDOM + 1))})
+endif
+# Up to the check, the same files must give the same result.
+$(first) $(check): override SEED = 1
 export BFSD_BRIEF := $(BRIEF)
-FULL = $(if $(BRIEF),,$(call in,hours,yes))
-# Where a test is several times slower than usual, it has the size of the first tier.
-SMALL := BFSD_SLOW=1 BFSD_TIER=
-# The property tests have a fixed seed, except where a part names that of the commit.
-export RAPID_SEED ?= 1
-COMMIT_SEED = $(shell printf %d 0x$$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1))
-SUITE := go run $(T)/suite
-EVENTS = bin/tiers/$@
-# Only CI=true measures the packages' processor time, because Go reuses no results with -exec.
-TIMED = $(if $(filter true,$(CI)),-exec "'$(CURDIR)/.ci/timed'")
-# Most tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
-RARE_GC := GOGC=400
+ifdef BRIEF
+SEEDTIME := 30s
+FUZZTIME ?= 2s
+else
+SEEDTIME := 30m
+FUZZTIME ?= 5s
+endif
 
-# Each of these functions takes packages, and gives a command that takes the flags of go test.
-go-test = .ci/go-test $(EVENTS) "$(1)" -timeout $(call in,long,70m)$(call in,hours,12h) -p 1 $(TIMED)
-seeded = BFSD_COMMIT_SEED=$(COMMIT_SEED) RAPID_SEED=$(COMMIT_SEED) $(go-test)
-# asking selects the tests that ask for the running tier, by these functions of package tier. So no tier repeats the one before it.
-asking = names=$$($(SUITE) $(if $(FULL),large,$(@D))) && $(call seeded,$(filter $(call holding,tier\.($(2))),$(1))) -run "$$names"
-whole = $(if $(call in,hours,yes),$(call asking,$(1),Hours|Stretch|Third),$(seeded))
-product = $(product.$(@D))
-product.first = $(RARE_GC) BFSD_TIER= go test -json -vet=off -timeout 30m $(TIMED) $(1)
-product.long = $(call asking,$(1),Long|Slow|Pick)
-product.hours = $(whole)
-# The race detector needs a compilation of its own, which the profile would only make slower.
-raced = CGO_ENABLED=1 $(go-test) -race -pgo=off
-# With several threads, the timers of simulated time crash the race detector (go.dev/issue/78156). It finds races with one, too.
-ONE_THREAD := -cpu 1
-# The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
-export GORACE ?= atexit_sleep_ms=20
+# How a part runs.
+
+PARTS := $(first) $(check) $(long) $(hours) $(others)
+.PHONY: $(PARTS)
+$(PARTS): export BFSD_TIER = $(@D)
+$(PARTS): export BFSD_BINARY = $(abspath $(BIN))
+$(PARTS): export BFSD_TEST_RUN = $(shell date +%s)
+$(first): export BFSD_TIER =
+$(PARTS): export BFSD_COMMIT_SEED = $(SEED)
+$(PARTS): export RAPID_SEED = $(SEED)
+export RAPID_SEED ?= 1
+
+TIMEOUT = 90m
+$(hours) $(others): TIMEOUT = 12h
+
+$(first): build mount-deps
+	@$(RUN)
+
+$(check) $(long): build long-deps
+	@$(RUN) && echo "$@ passed in $$SECONDS s, with the seed $(SEED)"
 
 # The third tier notes in this directory which parts the tree has passed.
 PASSED = bin/tiers/passed/$(shell GOFLAGS='$(subst ',,$(GOFLAGS))' .ci/tree $(BRIEF),$(BFSD_SIZE),$(BFSD_SEED),$(FUZZTIME))
 unpassed = $(filter-out $(addprefix hours/,$(notdir $(wildcard $(PASSED)/*) $(WITHOUT))),$(hours))
 
-PARTS := $(first) $(long) $(hours) $(others)
-.PHONY: $(PARTS)
-$(PARTS): export BFSD_TIER = $(@D)
-$(PARTS): export BFSD_BINARY = $(abspath $(BIN))
-$(PARTS): export BFSD_TEST_RUN = $(shell date +%s)
-
-$(first): build mount-deps
-	@mkdir -p $(dir $(EVENTS))
-	@$(part.$(@F)) | tee $(EVENTS).json | $(SUITE) show
-
-$(long): build long-deps
-	@$(part.$(@F)) && echo "$@ passed in $$SECONDS s"
-
 # A part whose tests have skipped themselves must not count as passed.
 $(hours) $(others): export BFSD_REQUIRE_ALL = 1
 $(hours) $(others): export BFSD_REQUIRE_KERNEL_CLIENT = 1
 $(hours) $(others): build long-deps
-	@note=$(PASSED)/$(@F) && mkdir -p $${note%/*} && rm -f $$note && $(part.$(@F)) && echo "$@ passed in $$SECONDS s" | tee $$note
+	@note=$(PASSED)/$(@F) && mkdir -p $${note%/*} && rm -f $$note && $(RUN) && echo "$@ passed in $$SECONDS s, with the seed $(SEED)" | tee $$note
 
-# tier runs some parts of a tier, three at a time, so that tests which wait leave the cores to others. A failure in one part does not
-# keep the others from running.
-define tier
-	@rm -rf bin/tiers/$(1)
-	@$(MAKE) --no-print-directory --keep-going -j3 build $(2); status=$$?; shopt -s nullglob; $(SUITE) report /dev/null bin/tiers/$(1)/*.json && exit $$status
-endef
+# Three parts run at a time, so that tests which wait leave the cores to others. A failure in one does not keep the others from running.
+RUN_PARTS = $(MAKE) --no-print-directory --keep-going -j3 build
 
 .PHONY: parts
 parts: ## List the parts of the tiers. Each runs alone, such as: make long/worlds
-	@printf '%s\n\n' '$(first)' '$(long)' '$(hours)' '$(others)' | fmt
+	@printf '%s\n\n' '$(first)' '$(check)' '$(long)' '$(hours)' '$(others)' | fmt
 
 # Scripts may use these older names of parts.
 ALIASES := faults crash guide platforms conformance programs wirediff mutations
-.PHONY: $(ALIASES) race test-race
+.PHONY: $(ALIASES) race
 $(ALIASES): %: hours/%
 crash: export BFSD_SIZE = $(or $(CYCLES),200)
 race: hours/race-everywhere
-test-race: $(filter long/race%,$(long))
 
-# As root on Debian a part first installs what it needs. Elsewhere, tests of the first two tiers skip themselves.
-installing = @if [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null; then $(1) || echo "Going on without them."; fi
+# What the parts need.
+
+# As root on Debian a part first installs it. Elsewhere, tests below the third tier skip themselves.
+CAN_INSTALL := [ "$$(id -u)" = 0 ] && command -v apt-get >/dev/null
+GO_ON := echo "Going on without them."
 
 .PHONY: deps mount-deps long-deps hours-deps
 deps: ## Install what the tests need beyond Go and gcc (Debian packages; as root or with sudo)
 	@.ci/deps
 
 mount-deps:
-	$(call installing,.ci/bench-deps user-mode-linux gcc libc6-dev kmod iproute2 util-linux mount)
+	@if $(CAN_INSTALL); then .ci/bench-deps user-mode-linux gcc libc6-dev kmod iproute2 util-linux mount || $(GO_ON); fi
 
-# Otherwise three parts would build gotestsum at once.
-long-deps: build
-	$(call installing,.ci/long-deps)
-	@$(TOOL) -n gotestsum >/dev/null
+long-deps:
+	@if $(CAN_INSTALL); then .ci/long-deps || $(GO_ON); fi
 
 hours/programs hours/platforms: hours-deps
 hours-deps: long-deps
-	$(call installing,.ci/deps fio stress-ng mmdebstrap && .ci/platform-deps)
+	@if $(CAN_INSTALL); then .ci/deps fio stress-ng mmdebstrap && .ci/platform-deps || $(GO_ON); fi
 
 # A bare Debian 12. It stays until make clean.
 hours/guide hours/deploy: bin/debian.tar
@@ -171,7 +196,6 @@ screenshot: ## Draw docs/status-page.png: the status page of a real cluster whos
 	@.ci/deps chromium
 	BFSD_TIER=long go test -count=1 -run StatusPageIsRight ./internal/test/browser -screenshot "$(CURDIR)/docs/status-page.png"
 
-FUZZTIME ?= 5s
 SOAKTIME ?= 5m
 
 .PHONY: fuzz

@@ -52,7 +52,7 @@ func (d *dice) operation() op {
 // same.
 func TestRandomCallsGetStatusesOfTheRFC(t *testing.T) {
 	tier.Slow(t)
-	seed := tier.Seed(t, tier.OfCommit(t))
+	seed := tier.Seed(t, tier.Drawn(t))
 	d := &dice{Rand: rand.New(rand.NewPCG(seed, 0))}
 	server := newDirect()
 	first := server.client(t)

@@ -57,7 +57,7 @@ type commandHistory struct {
 }
 
 func TestCommandsChangeOnlyWhatTheyName(t *testing.T) {
-	sources, first := t.TempDir(), tier.Seed(t, tier.OfCommit(t))
+	sources, first := t.TempDir(), tier.Seed(t, tier.Drawn(t))
 	kit.Output(t, exec.Command("sh", "-ec", `cd "$0"; `+sourceTrees, sources))
 	for i := range uint64(tier.Size(t, tier.Stretch(tier.Pick(8, 20), 100))) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {

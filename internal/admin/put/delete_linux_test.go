@@ -269,7 +269,7 @@ func (m *move) troubledRun(rng *rand.Rand) {
 }
 
 func TestDeleteEndsEqualAfterRandomChangesAndTouchesNothingElse(t *testing.T) {
-	rng := rand.New(rand.NewPCG(tier.Seed(t, tier.OfCommit(t)), 0))
+	rng := rand.New(rand.NewPCG(tier.Seed(t, tier.Drawn(t)), 0))
 	m := newMove(t, fsstate.Config{}, "chmod 755 . ..; mkdir -p a/b; echo precious | tee kept a/a a/b/c")
 	kit.Must(t, Run(t.Context(), m, Options{Source: m.from, Target: "/to-outside", Timeout: m.timeout, Tell: func(string) {}}, new(Stats)))
 	m.deletes = true

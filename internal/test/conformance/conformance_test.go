@@ -22,7 +22,7 @@ const share42 = 12
 // seed returns the seed for everything random in a test.
 func seed(t *testing.T) uint64 {
 	t.Helper()
-	return tier.Seed(t, tier.OfCommit(t))
+	return tier.Seed(t, tier.Drawn(t))
 }
 
 // TestKernelMount runs all checks on a kernel mount of an unreplicated server. The file system is the same as behind replicas,

@@ -40,7 +40,7 @@ func TestTheThirdTierResumes(t *testing.T) {
 	} {
 		kit.Write(t, tree+"/source", step.source, 0o644)
 		kit.Write(t, tree+"/bin/ran", "", 0o644)
-		args := append(strings.Fields(step.args), "hours=hours/a hours/b", "part.a="+part, "part.b="+part)
+		args := append(strings.Fields(step.args), "hours=hours/a hours/b", "RUN="+part)
 		cmd := exec.CommandContext(t.Context(), prereq.Program(t, "make"), args...)
 		cmd.Dir = tree
 		cmd.Env = []string{"PATH=" + tree + "/tools:" + os.Getenv("PATH")}

@@ -389,7 +389,7 @@ time.sleep(1000)`, path.Join(a.mnt, "dies")}}
 // those of four owners on one machine's own file system.
 func compareLocks(t *testing.T, guests ...*lockClient) {
 	files, steps := tier.Stretch(1, 5), 60
-	seed := tier.Seed(t, tier.OfCommit(t))
+	seed := tier.Seed(t, tier.Drawn(t))
 	rng := rand.New(rand.NewPCG(seed, 0))
 	ends := []int64{1<<31 - 1, 1 << 31, 1 << 32, 1 << 62, 1<<63 - 1}
 	for i := range int64(16) {

@@ -80,7 +80,7 @@ func (s *Site) Lifetime() time.Duration {
 	if _, benchmark := s.T.(*testing.B); benchmark {
 		return 24 * time.Hour
 	}
-	return tier.Deadline(30*time.Minute, 3*time.Hour)
+	return tier.Stretch(30*time.Minute, 3*time.Hour)
 }
 
 // Command prepares a bfsd process at the site.

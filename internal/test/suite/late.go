@@ -6,60 +6,36 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"bfsd/internal/test/tier"
 )
 
-// testID names a test or a subtest.
-type testID struct{ pkg, name string }
-
-// lateTests are the tests that ran out of time on their first try (tier.OutOfTime). Such a test has
-// skipped itself, so a test that has failed is never among them.
-type lateTests struct {
-	said    map[testID]string // why a running test is out of time
-	skipped map[testID]string // the same, of those that then ended without a failure
-}
-
-func (l *lateTests) add(e event) {
-	if l.said == nil {
-		l.said, l.skipped = map[testID]string{}, map[testID]string{}
-	}
-	test := testID{e.Package, e.Test}
-	_, reason, late := strings.Cut(e.Output, tier.RanOutOfTime)
-	if late {
-		l.said[test] = strings.TrimSpace(reason)
-	}
-	if e.Action == "run" {
-		delete(l.said, test)
-	}
-	reason, late = l.said[test]
-	if late && e.Action == "skip" {
-		l.skipped[test] = reason
-	}
-}
-
-// printArguments prints the arguments of go test that repeat these tests, one to a line. A subtest
-// may need its siblings, so its whole test runs again.
-func (l *lateTests) printArguments(out io.Writer) {
-	if len(l.skipped) == 0 {
-		return
-	}
+// secondTry changes the arguments of go test, so that they repeat the tests which ran out of time
+// (tier.OutOfTime), one after the other. A subtest may need its siblings, so its whole test runs again.
+func secondTry(args []string, late map[testID]string) []string {
 	packages, names := map[string]bool{}, map[string]bool{}
-	for test := range l.skipped {
+	for test := range late {
 		root, _, _ := strings.Cut(test.name, "/")
 		packages[test.pkg] = true
 		names[root] = true
 	}
-	for _, pkg := range slices.Sorted(maps.Keys(packages)) {
-		fmt.Fprintln(out, pkg)
+	// Only the test's program knows the flags behind -args.
+	end := slices.Index(args, "-args")
+	if end < 0 {
+		end = len(args)
 	}
-	fmt.Fprintf(out, "-run=^(%s)$\n", strings.Join(slices.Sorted(maps.Keys(names)), "|"))
+	flags := slices.DeleteFunc(slices.Clone(args[:end]), isPackage)
+	// The last of several equal flags counts.
+	flags = append(flags, "-p=1", "-parallel=1", "-run=^("+strings.Join(slices.Sorted(maps.Keys(names)), "|")+")$")
+	return slices.Concat(slices.Sorted(maps.Keys(packages)), flags, args[end:])
 }
 
-// print names each of these tests, and what it waited for.
-func (l *lateTests) print(out io.Writer) {
+func isPackage(arg string) bool {
+	return strings.HasPrefix(arg, "./") || strings.HasPrefix(arg, "bfsd/")
+}
+
+// printLate names each test that got a second try, and what it waited for.
+func printLate(out io.Writer, late map[testID]string) {
 	var lines []string
-	for test, reason := range l.skipped {
+	for test, reason := range late {
 		pkg := strings.TrimPrefix(test.pkg, "bfsd/")
 		lines = append(lines, fmt.Sprintf("SECOND TRY for %s.%s, which ran out of time: %s\n", pkg, test.name, reason))
 	}

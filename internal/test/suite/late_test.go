@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -13,7 +11,7 @@ import (
 
 // The tests of testdata/tries misbehave on their first run only, unless their names say otherwise.
 func TestOnlyLackOfTimeGetsASecondTry(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for name, want := range map[string]struct {
 		passes bool
 		runs   int
@@ -27,24 +25,17 @@ func TestOnlyLackOfTimeGetsASecondTry(t *testing.T) {
 		"TestLateBesideAWrongOne":  {false, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			events := filepath.Join(dir, "events")
-			cmd := exec.Command(".ci/go-test", events, "./internal/test/suite/testdata/tries", "-run", "^"+name+"$")
-			cmd.Dir = "../../.."
-			cmd.Env = append(os.Environ(), "RUNS="+filepath.Join(dir, "runs"))
-			out, err := cmd.CombinedOutput()
-			runs := len(kit.Read(t, filepath.Join(dir, "runs")))
+			file := filepath.Join(t.TempDir(), "runs")
+			t.Setenv("RUNS", file)
+			var out strings.Builder
+			err := run([]string{"-count=1", "./testdata/tries", "-run", "^" + name + "$", "-args", "-test.short"}, &out)
+			runs := len(kit.Read(t, file))
 			if (err == nil) != want.passes || runs != want.runs {
-				t.Fatalf("ran %d times and ended with %v, want %+v:\n%s", runs, err, want, out)
+				t.Fatalf("ran %d times and ended with %v, want %+v:\n%s", runs, err, want, &out)
 			}
-			if !want.passes {
-				return
-			}
-			var report strings.Builder
-			kit.Must(t, run([]string{"report", events + ".again.json", events + ".json"}, &report))
-			line := report.String()
-			if !strings.Contains(line, "tries."+name) || !strings.HasSuffix(line, "ran out of time: no answer\n") {
-				t.Errorf("the report does not end with the test and its reason: %s", line)
+			named := strings.Contains(out.String(), "tries."+name) && strings.HasSuffix(out.String(), "ran out of time: no answer\n")
+			if want.passes && !named {
+				t.Errorf("the output does not end with the test and its reason:\n%s", &out)
 			}
 		})
 	}

@@ -1,23 +1,21 @@
-// Command suite serves make test and make test-long. Its files are the output of go test -json.
+// Command suite runs go test for the parts of the tiers (internal/test/tiers.mk), and takes the same
+// arguments. Packages begin with ./ or bfsd/. It adds two things:
 //
-//	suite long              prints the pattern that selects the tests of make test-long
-//	suite large             prints that of make test-hours
-//	suite hours             prints that of make test-hours BRIEF=1
-//	suite show              prints the results and failures in its standard input
-//	suite late FILE...      prints the arguments of go test that repeat the tests which ran out of time
-//	suite report FILE...    names packages over their budget, what this machine left out, and second tries
-//	suite census FILE...    fails for each test of the tree that these runs have missed, and names second tries
+//   - A test whose guest kernel has frozen gets a second try (late.go). A failure is final.
+//   - The last line counts the tests that this machine cannot run (skips.go).
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"strings"
-)
+	"os/exec"
 
-var errUsage = errors.New("usage: suite long | suite large | suite hours | suite show | suite late FILE | suite report FILE | suite census FILE")
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
+)
 
 func main() {
 	if err := run(os.Args[1:], os.Stdout); err != nil {
@@ -27,46 +25,59 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
-	if len(args) == 1 && selectors[args[0]] != nil {
-		names, err := testsOf(args[0], os.DirFS("."))
-		return printPattern(out, names, err)
+	first := newResults(out)
+	err := first.goTest(args, tier.FirstTry+"=1")
+	late := first.late.skipped
+	if err == nil && len(late) > 0 {
+		err = newResults(out).goTest(secondTry(args, late), tier.FirstTry+"=")
+		printLate(out, late)
 	}
-	if len(args) == 1 && args[0] == "large" {
-		names, err := largeTests(os.DirFS("."))
-		return printPattern(out, names, err)
-	}
-	if len(args) == 1 && args[0] == "show" {
-		return show(os.Stdin, out)
-	}
-	if len(args) < 2 {
-		return errUsage
-	}
-	var r report
-	for _, path := range args[1:] {
-		if err := r.readFile(path); err != nil {
-			return err
-		}
-	}
-	switch args[0] {
-	case "late":
-		r.late.printArguments(out)
-	case "report":
-		r.print(out)
-		r.late.print(out)
-	case "census":
-		err := r.census.check(os.DirFS("."), out)
-		r.late.print(out)
-		return err
-	default:
-		return errUsage
-	}
-	return nil
+	printLacking(out, first.lacking.skipped)
+	return err
 }
 
-// printPattern prints the pattern that selects these tests, unless the search for them has failed.
-func printPattern(out io.Writer, names []string, err error) error {
-	if err == nil {
-		fmt.Fprintf(out, "^(%s)$\n", strings.Join(names, "|"))
+// event is a line of go test -json.
+type event struct{ Action, Package, Test, Output string }
+
+// results follows one run of go test.
+type results struct {
+	display       *display
+	late, lacking *skips
+}
+
+func newResults(out io.Writer) *results {
+	return &results{newDisplay(out), newSkips(tier.RanOutOfTime), newSkips(prereq.Lacks)}
+}
+
+// goTest leaves go vet to make lint.
+func (r *results) goTest(args []string, variable string) error {
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, args...)...) //nolint:noctx // go test has its own deadline
+	cmd.Env = append(os.Environ(), variable)
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
 	}
-	return err
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	err = r.read(events)
+	events.Close() // after an error, go test must not wait for a reader
+	return errors.Join(err, cmd.Wait())
+}
+
+func (r *results) read(events io.Reader) error {
+	for d := json.NewDecoder(events); ; {
+		var e event
+		err := d.Decode(&e)
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("reading the output of go test: %w", err)
+		}
+		r.display.add(e)
+		r.late.add(e)
+		r.lacking.add(e)
+	}
 }

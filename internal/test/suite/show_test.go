@@ -18,7 +18,7 @@ func TestOnlyResultsAndFailuresAreShown(t *testing.T) {
 {"Action":"output","Package":"a","Output":"FAIL\ta\n"}
 {"Action":"fail","Package":"a"}`
 	var out strings.Builder
-	err := show(strings.NewReader(events), &out)
+	err := newResults(&out).read(strings.NewReader(events))
 	want := "undefined: x\nok  \tb\nwrong\npanic: test timed out\nFAIL\ta\n"
 	if err != nil || out.String() != want {
 		t.Errorf("shown: %q, %v; want %q", out.String(), err, want)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// FirstTry is the variable by which make test-long promises a second try.
+// FirstTry is the variable by which internal/test/suite promises a second try.
 const FirstTry = "BFSD_FIRST_TRY"
 
 // RanOutOfTime begins the message of OutOfTime.

@@ -48,15 +48,15 @@ func repeatingFlags(t testing.TB) string {
 		case "-tags":
 			flags += " -tags " + setting.Value
 		case "-race":
-			flags += " -race -cpu 1" // see ONE_THREAD in internal/test/tiers.mk
+			flags += " -race -cpu 1" // see RACE in internal/test/tiers.mk
 		}
 	}
 	return flags
 }
 
-// OfCommit is the usual seed of a test that is to meet new cases over time. The second and third
-// tiers derive it from the commit's hash. Elsewhere it is 1.
-func OfCommit(t testing.TB) uint64 {
+// Drawn is the usual seed of a test that is to meet new cases over time. make test-long and
+// make test-hours draw it for each run. Elsewhere it is 1.
+func Drawn(t testing.TB) uint64 {
 	t.Helper()
 	return number(t, "BFSD_COMMIT_SEED", 1)
 }

@@ -1,11 +1,8 @@
-// Package tier divides the tests between make test, make test-long and make test-hours. They set
-// BFSD_TIER to nothing, long and hours. A test that does not call this package is in the first tier,
-// unless its package is no part of the product (TOOLS in internal/test/tiers.mk).
+// Package tier divides the tests between make test, make check, make test-long and make test-hours.
+// They set BFSD_TIER to nothing, check, long and hours.
 //
-// make test-long selects each test whose function calls Long, Slow or Pick, so it must call
-// these itself, not through a helper. make test-hours selects each test that calls Hours, Stretch or
-// Third, also through helpers in its own directory. Its brief form selects those that call Hours.
-// internal/test/suite checks that no test escapes the three.
+// Each tier includes the one before it. A test that does not call this package is in the first tier,
+// unless its package is no part of the product (internal/test/tiers.mk): then it is in the check.
 package tier
 
 import (
@@ -14,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 )
 
 const (
 	first = iota
+	check
 	long
 	hours
 )
@@ -27,14 +24,35 @@ const (
 // Otherwise it would reuse the results of another tier.
 func current() int {
 	name := os.Getenv("BFSD_TIER")
-	tier := slices.Index([]string{first: "", long: "long", hours: "hours"}, name)
+	tier := slices.Index([]string{first: "", check: "check", long: "long", hours: "hours"}, name)
 	if tier < 0 {
-		panic(fmt.Sprintf("BFSD_TIER is %q: set it to long or hours, or unset it", name))
+		panic(fmt.Sprintf("BFSD_TIER is %q: set it to check, long or hours, or unset it", name))
 	}
 	return tier
 }
 
-// Long leaves a test or a subtest to make test-long.
+// Check leaves a test or a subtest to the merge check. It must have no limit on real time, apart
+// from a generous deadline for hangs.
+func Check(t testing.TB) {
+	t.Helper()
+	if current() < check {
+		t.Skip("runs with BFSD_TIER=check (make check)")
+	}
+}
+
+// withSlow is the variable that adds the slow tests to the first tier.
+const withSlow = "BFSD_SLOW"
+
+// Slow is Check for a test of a few seconds at most. Such a test also takes part where the first
+// tier is repeated at a multiple of its cost, as with the race detector.
+func Slow(t testing.TB) {
+	t.Helper()
+	if os.Getenv(withSlow) == "" {
+		Check(t)
+	}
+}
+
+// Long leaves a test or a subtest to make test-long. No merge waits for it.
 func Long(t testing.TB) {
 	t.Helper()
 	if current() < long {
@@ -42,33 +60,26 @@ func Long(t testing.TB) {
 	}
 }
 
-// withSlow is the variable that adds the slow tests to the first tier.
-const withSlow = "BFSD_SLOW"
-
-// Slow is Long for a test of a few seconds at most. Unlike a long test, it also takes part when
-// make test-long repeats the first tier, as with the race detector.
-func Slow(t testing.TB) {
-	t.Helper()
-	if os.Getenv(withSlow) == "" {
-		Long(t)
-	}
-}
-
-// TakesHours is the message with which Hours skips.
-const TakesHours = "runs with BFSD_TIER=hours (make test-hours)"
-
-// Hours leaves a test or a subtest to make test-hours. No merge waits for it.
+// Hours leaves a test or a subtest to make test-hours.
 func Hours(t testing.TB) {
 	t.Helper()
 	if current() < hours {
-		t.Skip(TakesHours)
+		t.Skip("runs with BFSD_TIER=hours (make test-hours)")
 	}
 }
 
 // Pick returns the size of a test, such as its number of seeds: small in make test, else large.
 func Pick[T any](small, large T) T {
-	if current() < long {
+	if current() < check {
 		return small
+	}
+	return large
+}
+
+// Daily returns large in make test-long and make test-hours. Otherwise it returns usual.
+func Daily[T any](usual, large T) T {
+	if current() < long {
+		return usual
 	}
 	return large
 }
@@ -83,9 +94,6 @@ func Stretch[T any](usual, full T) T {
 	}
 	return full
 }
-
-// Deadline is Stretch for the time after which a test counts as stuck. It selects no test, so shared packages may call it.
-func Deadline(usual, full time.Duration) time.Duration { return Stretch(usual, full) }
 
 // Size returns BFSD_SIZE, or else usual. Each test or benchmark that calls it says what it counts:
 // worlds, crashes, seconds or MiB.

@@ -51,8 +51,8 @@
 // Other tests check how well links are used: a replica fetches a state over a slow line
 // (slowlink_test.go), and gateways write and read much (links_test.go).
 //
-// go test runs one fixed seed. make test-long runs 100 from BFSD_COMMIT_SEED on, so each commit
-// meets other worlds.
+// go test runs one fixed seed, and make check 30. make test-long runs 100 from a seed that it draws,
+// so each run meets other worlds.
 //
 // A seed repeats the machines, the cluster's size and settings, the faults and the users' choices. It
 // does not repeat the order in which the Go runtime runs goroutines that are ready at the same moment,

@@ -20,7 +20,7 @@ func Network(t testing.TB, more ...func() error) *kernelclient.Network {
 	}
 	n, err := kernelclient.NewNetwork(t.Context())
 	kit.Must(t, err)
-	n.RequestTimeout = tier.Deadline(15*time.Minute, 3*time.Hour) // a request may be a whole test suite
+	n.RequestTimeout = tier.Stretch(15*time.Minute, 3*time.Hour) // a request may be a whole test suite
 	t.Cleanup(func() { kit.Must(t, n.Close()) })
 	return n
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func fail(t testing.TB) {
-	t.Fatal("failed with", tier.Seed(t, tier.OfCommit(t)), tier.Size(t, 1), tier.Stretch("brief", "full"))
+	t.Fatal("failed with", tier.Seed(t, tier.Drawn(t)), tier.Size(t, 1), tier.Stretch("brief", "full"))
 }
 
 func TestFails(t *testing.T) { fail(t) }
