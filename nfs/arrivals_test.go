@@ -61,7 +61,7 @@ func (q questions) answered(t *testing.T) {
 	for range 2 {
 		select {
 		case <-q:
-		case <-time.After(20 * time.Second):
+		case <-time.After(kit.Patience):
 			t.Fatal("the front end does not poll the state's position")
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"bfsd/fsstate"
@@ -120,48 +121,50 @@ func TestInvoke_fails(t *testing.T) {
 
 // While the backend cannot answer, reads get NFS3ERR_JUKEBOX after a while, changes block, and the connection stays open.
 func TestInvoke_blocks(t *testing.T) {
-	healed := make(chan struct{})
-	changes := make(chan struct{}, 1)
-	e := start(t, func(cfg *nfs.Config, s *spy) {
-		cfg.ReadTimeout = 20 * time.Millisecond
-		s.before = func(ctx context.Context, op *fsstate.Op) error {
-			if op.Args.Kind() == fsstate.KindResolve {
-				return nil
-			}
-			if !op.Args.Kind().ReadOnly() {
-				if _, limited := ctx.Deadline(); limited {
-					t.Error("a change has a deadline")
+	synctest.Test(t, func(t *testing.T) {
+		healed := make(chan struct{})
+		changes := make(chan struct{}, 1)
+		e := startSimulated(t, func(cfg *nfs.Config, s *spy) {
+			cfg.ReadTimeout = 20 * time.Millisecond
+			s.before = func(ctx context.Context, op *fsstate.Op) error {
+				if op.Args.Kind() == fsstate.KindResolve {
+					return nil
 				}
-				changes <- struct{}{}
+				if !op.Args.Kind().ReadOnly() {
+					if _, limited := ctx.Deadline(); limited {
+						t.Error("a change has a deadline")
+					}
+					changes <- struct{}{}
+				}
+				select {
+				case <-healed:
+					return nil
+				case <-ctx.Done():
+					return ctx.Err()
+				}
 			}
-			select {
-			case <-healed:
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
+		})
+		made := make(chan error, 1)
+		go func() {
+			_, err := e.c.Mkdir(e.ctx, e.root, "d", mode(0o755))
+			made <- err
+		}()
+		<-changes
+		for range 5 { // 100 ms: five times ReadTimeout
+			_, err := e.c.GetAttr(e.ctx, e.root)
+			want(t, err, nfs3.ErrJukebox)
 		}
+		select {
+		case err := <-made:
+			t.Fatalf("the change was answered: %v", err)
+		default:
+		}
+		close(healed)
+		if err := <-made; err != nil {
+			t.Error(err)
+		}
+		e.attr(e.root)
 	})
-	made := make(chan error, 1)
-	go func() {
-		_, err := e.c.Mkdir(e.ctx, e.root, "d", mode(0o755))
-		made <- err
-	}()
-	<-changes
-	for range 5 { // 100 ms: five times ReadTimeout
-		_, err := e.c.GetAttr(e.ctx, e.root)
-		want(t, err, nfs3.ErrJukebox)
-	}
-	select {
-	case err := <-made:
-		t.Fatalf("the change was answered: %v", err)
-	default:
-	}
-	close(healed)
-	if err := <-made; err != nil {
-		t.Error(err)
-	}
-	e.attr(e.root)
 }
 
 // MOUNT has no status for "try later", so MNT gets no reply.

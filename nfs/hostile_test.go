@@ -194,7 +194,7 @@ func FuzzServer(f *testing.F) {
 	c := rpc.NewClient(nc)
 	f.Cleanup(func() { c.Close() })
 	f.Fuzz(func(t *testing.T, proc uint8, args []byte) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), kit.Patience)
 		defer cancel()
 		args = args[:len(args)&^3]
 		call := rpc.Call{Prog: nfs3.Program, Vers: nfs3.Version, Proc: uint32(proc), Cred: rpc.Credential{Flavor: rpc.AuthSys}}

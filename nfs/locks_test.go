@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"testing"
-	"time"
 
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"
@@ -166,7 +165,7 @@ func FuzzLocks(f *testing.F) {
 	}
 	c := e.dialRPC()
 	f.Fuzz(func(t *testing.T, proc uint8, args []byte) {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), kit.Patience)
 		defer cancel()
 		call := rpc.Call{Prog: nlm.Program, Vers: nlm.Version, Proc: uint32(proc), Cred: rpc.Credential{Flavor: rpc.AuthSys}}
 		if proc >= 24 {

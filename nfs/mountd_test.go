@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"bfsd/fsstate"
 	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
@@ -311,7 +311,7 @@ func TestMOUNT_answersBrieflyByUDP(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { nc.Close() })
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 		defer cancel()
 		call := func(proc mount.Proc, args func(*xdr.Encoder)) ([]byte, error) {
 			return rpc.CallPacket(ctx, nc, rpc.Call{Prog: mount.Program, Vers: mount.Version, Proc: uint32(proc)}, args)

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/fsstate"
 	"bfsd/internal/client/nfsclient"
@@ -250,26 +251,29 @@ func TestNothingOvertakesTheRemovalOfAClosedFile(t *testing.T) {
 		},
 	} {
 		t.Run(what, func(t *testing.T) {
-			ok[*nfs3.LinkRes](t)(e.user.Link(e.ctx, f, d, ".nfs01"))
+			const removalWait = 2 * time.Second // after which the server lets a call overtake
 			var seen any
-			calls, ctx := errgroup.WithContext(e.ctx)
-			calls.Go(func() error {
-				_, err := c.Remove(ctx, d, ".nfs01")
-				return err
+			kit.Promptly(t, removalWait, func() {
+				ok[*nfs3.LinkRes](t)(e.user.Link(e.ctx, f, d, ".nfs01"))
+				calls, ctx := errgroup.WithContext(e.ctx)
+				calls.Go(func() error {
+					_, err := c.Remove(ctx, d, ".nfs01")
+					return err
+				})
+				<-wire.sent
+				calls.Go(func() (err error) {
+					seen, err = look()
+					return err
+				})
+				<-wire.sent
+				for range 100 { // calls that need not wait: they give the look time to overtake
+					ok[*nfs3.FSStatRes](t)(e.c.FSStat(ctx, d))
+				}
+				goOn <- struct{}{}
+				if err := calls.Wait(); err != nil {
+					t.Fatal(err)
+				}
 			})
-			<-wire.sent
-			calls.Go(func() (err error) {
-				seen, err = look()
-				return err
-			})
-			<-wire.sent
-			for range 100 { // calls that need not wait: they give the look time to overtake
-				ok[*nfs3.FSStatRes](t)(e.c.FSStat(ctx, d))
-			}
-			goOn <- struct{}{}
-			if err := calls.Wait(); err != nil {
-				t.Fatal(err)
-			}
 			var now any = uint32(1)
 			if strings.HasPrefix(what, "READDIR") {
 				now = []string{".", ".."}

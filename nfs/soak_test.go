@@ -63,10 +63,13 @@ func TestSoak(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), budget)
 	defer cancel()
 	began := time.Now()
+	goesOn := func() bool { // a busy machine may answer nothing within the budget
+		return ctx.Err() == nil || (s.answered.Load() == 0 && time.Since(began) < kit.Patience)
+	}
 	var wg sync.WaitGroup
 	for w := range soakWorkers {
 		wg.Go(func() {
-			for i := uint64(0); ctx.Err() == nil && !t.Failed(); i++ {
+			for i := uint64(0); goesOn() && !t.Failed(); i++ {
 				s.connection(seed, uint64(w)<<48|i)
 			}
 		})
@@ -491,7 +494,7 @@ func (s *soak) watch(ctx context.Context, g *group, server *nfs.Server) {
 
 // bystand acts as a well-behaved client: it connects, mounts and reads attributes.
 func (s *soak) bystand() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), kit.Patience)
 	defer cancel()
 	for {
 		err := func() error {

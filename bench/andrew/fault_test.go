@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"bfsd/internal/admin/bench/workload"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/observe"
@@ -71,7 +72,11 @@ func TestReplicasWithOtherStatesAreNoticed(t *testing.T) {
 		{"all others are excepted", []*observe.Status{at(7, "aa")}, []int{0}, "wait for", 0},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			limit := kit.Patience
+			if test.want == "wait for" { // only the limit ends this wait
+				limit = 2 * time.Second
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
 			n, err := (&fakeCluster{states: test.states}).cluster(t).awaitEqual(ctx, test.except)
 			if n != test.n || (err == nil) != (test.want == "") || err != nil && !strings.Contains(err.Error(), test.want) {
@@ -151,7 +156,13 @@ func TestViewIsThatOfACorrectReplica(t *testing.T) {
 		{[]*observe.Status{view(5), nil, view(6), view(6)}, 6, 2},
 		{[]*observe.Status{view(0), view(0), view(0), view(7)}, 0, 0},
 	} {
-		id, v, err := (&fakeCluster{states: test.states}).cluster(t).primary(t.Context())
+		k := (&fakeCluster{states: test.states}).cluster(t)
+		var (
+			id  int
+			v   uint64
+			err error
+		)
+		kit.Promptly(t, statusTimeout, func() { id, v, err = k.primary(t.Context()) })
 		if id != test.primary || v != test.view || err != nil {
 			t.Errorf("view %d, primary %d, %v; want %d, %d", v, id, err, test.view, test.primary)
 		}

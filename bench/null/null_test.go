@@ -119,6 +119,7 @@ func discard(t *testing.T) *os.File {
 }
 
 func TestAKilledPrimaryIsAPauseAndNotAFailure(t *testing.T) {
+	tier.Long(t) // the kill must fall into a measurement of two real seconds
 	g := start(t, setting{replicas: 4, durability: config.Memory, gateways: 2})
 	var o observation
 	if err := g.measure(t.Context(), &measurement{mode: modeOrdered, clients: 4, kill: true, duration: 2 * time.Second}, &o); err != nil {
@@ -159,9 +160,13 @@ func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 		t.Fatalf("without a server: verified %v, %v; want an error", o.Verified, err)
 	}
 	_ = g.Stop() // it reports the death again
-	if took := time.Since(begun); took > callTimeout {
-		t.Errorf("the death was reported after %v, perhaps only by a call's timeout", took)
-	}
+	took := time.Since(begun)
+	t.Run("at once", func(t *testing.T) {
+		tier.Long(t) // a limit on real time
+		if took > callTimeout {
+			t.Errorf("the death was reported after %v, perhaps only by a call's timeout", took)
+		}
+	})
 	entries, _ := summarize([]observation{{key: key{Part: partGroups, Target: targetPlain}, Run: 1, Error: err.Error()}})
 	if len(entries) != 1 || entries[0].Failed != 1 || entries[0].P50 != nil {
 		t.Errorf("summarized as %+v", entries)

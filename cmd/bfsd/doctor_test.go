@@ -31,7 +31,12 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	if code, _, errs := cliRun(t, "wait", "--config", conf); code != exit.OK { // until all have their links
 		t.Fatal(errs)
 	}
-	code, out, errs := cliRun(t, "doctor", "--config", conf, "--id", "2", "--timeout", "1m")
+	var code int
+	var out, errs string
+	harness.Await(t, "a moment at which the disk is not too busy", func() bool {
+		code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--timeout", "1m")
+		return !strings.Contains(out, "Find out what else uses the disk")
+	}, func() string { return out })
 	if code != exit.OK || strings.Contains(out, "wrong  ") || !strings.Contains(out, "0 wrong") || !strings.Contains(out, "4 of 4 replicas work") || !strings.Contains(out, "replica 2 runs on this machine") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)
 	}

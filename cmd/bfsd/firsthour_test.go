@@ -93,7 +93,7 @@ func TestIPv6AddressesMayHaveBrackets(t *testing.T) {
 // status says why a replica is not up, and how many more are needed.
 func TestStatusSaysWhy(t *testing.T) {
 	dir := initCluster(t)
-	code, out, _ := cliRun(t, "status", "--config", filepath.Join(dir, "cluster.toml"))
+	code, out, _ := cliRun(t, "status", "--timeout", "1m", "--config", filepath.Join(dir, "cluster.toml"))
 	if code != exit.NoQuorum || !strings.Contains(out, "0 of 4 replicas up, 3 more needed") || !strings.Contains(out, "replica 2 does not answer at 127.0.0.1:11: dial tcp 127.0.0.1:11: connect: connection refused") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
@@ -55,7 +56,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 		if at.nfs != "" {
 			useNFS(t, at.nfs)
 		}
-		page := get(t, "http://"+at.metrics+"/metrics")
+		page := allMetrics(t, at.metrics)
 		want := map[string]metric{}
 		for _, d := range at.documented {
 			for k, v := range d {
@@ -172,4 +173,11 @@ func exported(t *testing.T, page string) map[string]metric {
 		}
 	}
 	return all
+}
+
+// allMetrics returns a complete page of metrics. A process leaves out those that take a second to collect.
+func allMetrics(t *testing.T, addr string) (page string) {
+	t.Helper()
+	kit.Promptly(t, time.Second, func() { page = get(t, "http://"+addr+"/metrics") })
+	return page
 }

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
@@ -78,7 +79,16 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 	m.sealKey("gateway-100")
 	add("laptop")
 	for _, member := range []string{"backup", "gateway", "operator"} {
-		if out := m.key("replace", "--member", member, "--passphrase-file", pass); !strings.Contains(out, "--passphrase-file") {
+		var code int
+		var out, errs string
+		harness.Await(t, "the replacement to end", func() bool { // an operator gives the order for its own key only a second
+			code, out, errs = cliRun(t, "key", "replace", "--config", config, "--member", member, "--passphrase-file", pass)
+			return member != "operator" || !strings.Contains(errs, "run the same command again")
+		}, func() string { return errs })
+		if code != exit.OK {
+			t.Fatalf("replacing the key of %s: exit code %d:\n%s%s", member, code, out, errs)
+		}
+		if !strings.Contains(out, "--passphrase-file") {
 			t.Errorf("nobody learns how to use the new key of %s:\n%s", member, out)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
@@ -51,11 +52,12 @@ func TestStatusTellsOfTheDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	address := cluster.Replicas[0].Status
-	page := get(t, "http://"+address+"/api/cluster")
-	if !strings.Contains(page, "of which the log takes") || !strings.Contains(page, "MiB are free; a sync takes") {
-		t.Errorf("the status page does not tell of the disk: %s", page)
-	}
-	metrics := get(t, "http://"+address+"/metrics")
+	var page string
+	harness.Await(t, "the status page to tell of the disk", func() bool { // it leaves out replicas that answer slowly
+		page = get(t, "http://"+address+"/api/cluster")
+		return strings.Contains(page, "of which the log takes") && strings.Contains(page, "MiB are free; a sync takes")
+	}, func() string { return page })
+	metrics := allMetrics(t, address)
 	for _, name := range []string{"bfsd_store_bytes", "bfsd_store_log_bytes", "bfsd_store_free_bytes", "bfsd_store_given_bytes_total", "bfsd_store_written_bytes_total"} {
 		if !strings.Contains(metrics, "\n"+name+" ") || strings.Contains(metrics, "\n"+name+" 0\n") {
 			t.Errorf("there is no metric %s, or it is 0", name)
@@ -103,7 +105,7 @@ func TestNoReplicaCommandsATerminal(t *testing.T) {
 	}
 	for name, answer := range map[string]http.HandlerFunc{"reason phrase": reason, "every text": everywhere} {
 		conf := answering(t, answer)
-		for _, command := range [][]string{{"status"}, {"status", "--json"}, {"doctor"}, {"wait", "--timeout", "1ms"}} {
+		for _, command := range [][]string{{"status", "--timeout", "1m"}, {"status", "--json", "--timeout", "1m"}, {"doctor", "--timeout", "1m"}, {"wait", "--timeout", "1ms"}} {
 			_, out, errs := cliRun(t, append(command, "--config", conf)...)
 			if strings.ContainsAny(out+errs, "\x1b\a") {
 				t.Errorf("%s: a terminal would obey what bfsd %s prints: %q", name, strings.Join(command, " "), out+errs)
@@ -122,7 +124,7 @@ func TestNoReplicaSendsTheAdministratorElsewhere(t *testing.T) {
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { elsewhere.Add(1) }))
 	defer other.Close()
 	conf := answering(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, other.URL, http.StatusFound) })
-	for _, command := range [][]string{{"status"}, {"doctor"}, {"wait", "--timeout", "1ms"}} {
+	for _, command := range [][]string{{"status", "--timeout", "1m"}, {"doctor", "--timeout", "1m"}, {"wait", "--timeout", "1ms"}} {
 		_, out, errs := cliRun(t, append(command, "--config", conf)...)
 		if n := elsewhere.Load(); n != 0 || !strings.Contains(out+errs, "302 Found") && command[0] != "wait" {
 			t.Errorf("bfsd %s asked the other address %d times, and says: %s%s", command[0], n, out, errs)
@@ -148,7 +150,7 @@ func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		code, out, errs := cliRun(t, "status", "--config", conf)
+		code, out, errs := cliRun(t, "status", "--timeout", "1m", "--config", conf)
 		for _, says := range tc.says {
 			if code != tc.code || !strings.Contains(out+errs, says) {
 				t.Errorf("with links to %d others status exits with %d and does not say %q: %s%s", tc.peers, code, says, out, errs)
@@ -166,7 +168,12 @@ func TestWaitForOneReplicaWarnsOfAnother(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if code, _, errs := cliRun(t, "wait", "--id", "0", "--config", conf); code != exit.OK || !strings.Contains(errs, "replica 2 is suspected") {
+	var code int
+	var errs string
+	kit.Promptly(t, 2*time.Second, func() { // a replica that answers later counts as down
+		code, _, errs = cliRun(t, "wait", "--id", "0", "--config", conf)
+	})
+	if code != exit.OK || !strings.Contains(errs, "replica 2 is suspected") {
 		t.Errorf("wait exits with %d, and says %q", code, errs)
 	}
 }

@@ -12,22 +12,30 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/server/statuspage"
+	"bfsd/internal/test/simnet"
 	"bfsd/replica/config"
 )
 
 // statusAddress serves the status address of a starting replica.
 func statusAddress(t *testing.T) string {
 	t.Helper()
-	cluster, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1001"}}})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return statusAddressAt(t, l)
+}
+
+// statusAddressAt is statusAddress with a given listener.
+func statusAddressAt(t *testing.T, l net.Listener) string {
+	t.Helper()
+	cluster, _, err := config.Generate(config.Options{Replicas: []config.Addresses{{Peer: "127.0.0.1:1001"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,48 +60,50 @@ func statusAddress(t *testing.T) string {
 // connection limit, and a machine that opens many connections loses its own: those of others stay,
 // and new ones get in.
 func TestIdleConnectionsToTheStatusPageAreBounded(t *testing.T) {
-	addr := statusAddress(t)
-	dial := func(from string) net.Conn {
-		t.Helper()
-		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
-		c, err := d.DialContext(t.Context(), "tcp", addr)
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		network := simnet.New()
+		addr := statusAddressAt(t, network.Listen("192.0.2.1:12052"))
+		dial := func(from string) net.Conn {
+			t.Helper()
+			c, err := network.Machine(from).Start().Dial(t.Context(), addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { c.Close() })
+			return c
 		}
-		t.Cleanup(func() { c.Close() })
-		return c
-	}
-	ask := func(whose string, c net.Conn) {
-		t.Helper()
-		if _, err := fmt.Fprint(c, "GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
-			t.Fatalf("%s: %v", whose, err)
+		ask := func(whose string, c net.Conn) {
+			t.Helper()
+			if _, err := fmt.Fprint(c, "GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+				t.Fatalf("%s: %v", whose, err)
+			}
+			answer, err := http.ReadResponse(bufio.NewReader(c), nil)
+			if err != nil {
+				t.Fatalf("%s: %v", whose, err)
+			}
+			defer answer.Body.Close()
+			if _, err := io.Copy(io.Discard, answer.Body); err != nil || answer.StatusCode != http.StatusOK {
+				t.Errorf("%s: %s, %v", whose, answer.Status, err)
+			}
 		}
-		answer, err := http.ReadResponse(bufio.NewReader(c), nil)
-		if err != nil {
-			t.Fatalf("%s: %v", whose, err)
+		monitor := dial("192.0.2.3")
+		ask("another machine's", monitor)
+		const more = 20
+		flood := make([]net.Conn, 64+more)
+		for i := range flood {
+			flood[i] = dial("192.0.2.2")
 		}
-		defer answer.Body.Close()
-		if _, err := io.Copy(io.Discard, answer.Body); err != nil || answer.StatusCode != http.StatusOK {
-			t.Errorf("%s: %s, %v", whose, answer.Status, err)
+		for i := range more {
+			if err := flood[i].SetReadDeadline(time.Now().Add(4 * time.Second)); err != nil { // before the server's own timeout for idle connections
+				t.Fatal(err)
+			}
+			if _, err := flood[i].Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) || err == nil {
+				t.Fatalf("of %d idle connections the %d. is still open: %v", len(flood), i+1, err)
+			}
 		}
-	}
-	monitor := dial("127.0.0.2")
-	ask("another machine's", monitor)
-	const more = 20
-	flood := make([]net.Conn, 64+more)
-	for i := range flood {
-		flood[i] = dial("127.0.0.1")
-	}
-	for i := range more {
-		if err := flood[i].SetReadDeadline(time.Now().Add(4 * time.Second)); err != nil { // before the server's own timeout for idle connections
-			t.Fatal(err)
-		}
-		if _, err := flood[i].Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) || err == nil {
-			t.Fatalf("of %d idle connections the %d. is still open: %v", len(flood), i+1, err)
-		}
-	}
-	ask("another machine's, opened before", monitor)
-	ask("a new one", dial("127.0.0.1"))
+		ask("another machine's, opened before", monitor)
+		ask("a new one", dial("192.0.2.2"))
+	})
 }
 
 // By DNS rebinding, a web page could read a replica's status through its visitor's browser. So

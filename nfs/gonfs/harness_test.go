@@ -8,7 +8,6 @@ import (
 	"net"
 	"sync"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
@@ -29,7 +28,7 @@ func TestMain(m *testing.M) {
 }
 
 // deadline bounds all waiting in tests.
-const deadline = 20 * time.Second
+const deadline = kit.Patience
 
 // counting is a backend that records the kinds of operations.
 type counting struct {

@@ -60,7 +60,7 @@ func newSite(t testing.TB) *site { return newSiteUnder(t, fsstate.RulesNewest) }
 func newSiteUnder(t testing.TB, rules fsstate.Rules) *site {
 	t.Helper()
 	s := &site{TB: t, fs: fsstate.New(fsstate.Config{Seed: fsstate.Seed{1}, Mode: 0o777, Rules: rules}), ports: map[string]string{}}
-	s.ctx = kit.Within(t, time.Minute)
+	s.ctx = kit.Within(t, kit.Patience)
 	root := s.fs.Apply(&fsstate.Op{Args: &fsstate.Resolve{Path: "/"}}, 1).(*fsstate.LookupResult).Object
 	mode := uint32(0o666)
 	for name, fh := range map[string]*[]byte{"f": &s.file, "g": &s.other} {
@@ -117,7 +117,7 @@ func (s *site) frontEnd(name string, change ...func(*Config)) *frontEnd {
 func (s *site) frontEndAt(host, name string, change ...func(*Config)) *frontEnd {
 	s.Helper()
 	cfg := Config{
-		Backend: s, Handle: readFH, FH: makeFH, Front: name, Log: slog.New(slog.DiscardHandler), CallTimeout: 5 * time.Second,
+		Backend: s, Handle: readFH, FH: makeFH, Front: name, Log: slog.New(slog.DiscardHandler), CallTimeout: kit.PatienceOr(5 * time.Second),
 		Dial: func(local netip.Addr) rpcbind.Dialer { return siteDialer{s, local} },
 	}
 	for _, f := range change {

@@ -302,7 +302,7 @@ func TestBackendFails(t *testing.T) {
 		{nsm.Program, uint32(nsm.ProcNotify), (&nsm.StatChange{Name: "a", State: 1}).Encode},
 	} {
 		a.mounts(f)
-		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Second)
+		ctx, cancel := context.WithTimeout(s.ctx, kit.Patience)
 		_, err := a.conn.Call(ctx, rpc.Call{Prog: call.prog, Vers: map[bool]uint32{true: Version, false: 1}[call.prog == Program], Proc: call.proc}, call.args)
 		if err == nil || ctx.Err() != nil {
 			t.Errorf("procedure %d: %v, want a closed connection", call.proc, err)

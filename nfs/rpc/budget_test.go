@@ -145,15 +145,16 @@ func TestServer_peersThatDoNotReadLeaveRoom(t *testing.T) {
 // Peers that request much and read nothing are disconnected when others need the memory.
 func TestServer_peersThatDoNotReadGiveWay(t *testing.T) {
 	tier.Slow(t)
-	ts := startServer(t, bulkLimits(200*time.Millisecond))
-	ts.hog(t)
-	c := ts.client(t)
-	for range 3 {
-		kit.Must(t, bulk(testContext(t), c))
-	}
-	if ts.Count(EventStalled) == 0 {
-		t.Error("there was room without closing a connection: the test proves nothing")
-	}
+	simulatedAndReal(t, bulkLimits(200*time.Millisecond), func(t *testing.T, ts *testServer) {
+		ts.hog(t)
+		c := ts.client(t)
+		for range 3 {
+			kit.Must(t, bulk(testContext(t), c))
+		}
+		if ts.Count(EventStalled) == 0 {
+			t.Error("there was room without closing a connection: the test proves nothing")
+		}
+	})
 }
 
 // Peers that stop in the middle of a record are disconnected when others need the memory.
@@ -175,43 +176,44 @@ func TestServer_peersThatDoNotSendGiveWay(t *testing.T) {
 
 // Peers that read slowly are served completely, and so are calls that wait for the memory.
 func TestServer_slowPeersDoNotGiveWay(t *testing.T) {
-	const calls = 12
-	ts := startServer(t, bulkLimits(500*time.Millisecond))
-	ctx := testContext(t)
-	var wg sync.WaitGroup
-	for range 3 {
-		nc := kit.DialRaw(t, ts.addr)
-		askBulk(t, nc, calls)
-		wg.Go(func() {
-			want := calls * (len(mark(true, words(0, 1, 0, 0, 0, 0))) + 4 + bulkReply)
-			got := 0
-			buf := make([]byte, 64<<10)
-			for got < want {
-				n, err := nc.Read(buf)
-				if got += n; err != nil {
-					t.Errorf("disconnected after %d of %d bytes: %v", got, want, err)
-					return
+	simulatedAndReal(t, bulkLimits(500*time.Millisecond), func(t *testing.T, ts *testServer) {
+		const calls = 12
+		ctx := testContext(t)
+		var wg sync.WaitGroup
+		for range 3 {
+			nc := ts.dial(t)
+			askBulk(t, nc, calls)
+			wg.Go(func() {
+				want := calls * (len(mark(true, words(0, 1, 0, 0, 0, 0))) + 4 + bulkReply)
+				got := 0
+				buf := make([]byte, 64<<10)
+				for got < want {
+					n, err := nc.Read(buf)
+					if got += n; err != nil {
+						t.Errorf("disconnected after %d of %d bytes: %v", got, want, err)
+						return
+					}
 				}
-			}
-		})
-	}
-	c := ts.client(t)
-	for range 10 {
-		wg.Go(func() {
-			if err := bulk(ctx, c); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	wg.Wait()
-	if n := ts.Count(EventStalled); n != 0 {
-		t.Errorf("%d connections were closed", n)
-	}
+			})
+		}
+		c := ts.client(t)
+		for range 10 {
+			wg.Go(func() {
+				if err := bulk(ctx, c); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		wg.Wait()
+		if n := ts.Count(EventStalled); n != 0 {
+			t.Errorf("%d connections were closed", n)
+		}
+	})
 }
 
 // Many connections that need bulk memory at once stay within the total, and all are served.
 func TestServer_bulkIsBoundedOverAllConnections(t *testing.T) {
-	ts := startServer(t, bulkLimits(time.Minute))
+	ts := startServer(t, bulkLimits(time.Hour))
 	ctx := testContext(t)
 	done := make(chan struct{})
 	most := 0

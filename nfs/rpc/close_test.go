@@ -27,7 +27,7 @@ func TestServer_halfClosedConnectionGetsItsReplies(t *testing.T) {
 }
 
 func TestServer_droppedCallClosesTheConnectionAfterTheOthers(t *testing.T) {
-	ts := startServer(t, Limits{Linger: time.Minute})
+	ts := startServer(t, Limits{Linger: time.Hour})
 	c := ts.client(t)
 	ctx := testContext(t)
 	slow := startCall(ctx, c, procBlock)
@@ -72,7 +72,7 @@ func (ts *testServer) waitStopping(t *testing.T) {
 
 // Closing a socket with unread input resets the connection, and the peer may lose its last replies.
 func TestServer_closesWithoutReset(t *testing.T) {
-	ts := startServer(t, Limits{Linger: time.Minute})
+	ts := startServer(t, Limits{Linger: time.Hour})
 	nc := kit.DialRaw(t, ts.addr)
 	send(t, nc, mark(true, callRecord(Call{XID: 1, Prog: testProg, Vers: 3, Proc: procBlock})))
 	<-ts.started

@@ -56,7 +56,7 @@ func dialUDP(t *testing.T, addr *net.UDPAddr) *net.UDPConn {
 
 func TestServePacket_answersCalls(t *testing.T) {
 	_, addr := startPackets(t, Limits{}, "127.0.0.1:0")
-	nc, ctx := dialUDP(t, addr), kit.Within(t, 10*time.Second)
+	nc, ctx := dialUDP(t, addr), kit.Within(t, kit.Patience)
 	data := bytes.Repeat([]byte("d"), 8000)
 	got, err := CallPacket(ctx, nc, Call{Prog: testProg, Vers: 2, Proc: procEcho}, func(e *xdr.Encoder) { e.Opaque(data) })
 	if err != nil {
@@ -106,7 +106,7 @@ func TestServePacket_tellsOfArrivals(t *testing.T) {
 			t.Errorf("ServePacket = %v, want ErrServerClosed", err)
 		}
 	}()
-	nc, ctx := dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), kit.Within(t, 10*time.Second)
+	nc, ctx := dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), kit.Within(t, kit.Patience)
 	for last := uint32(0); last < 3; {
 		results, err := CallPacket(ctx, nc, Call{Prog: testProg, Vers: 2}, nil)
 		if err != nil {
@@ -126,7 +126,7 @@ func TestServePacket_answersFromWhereItWasCalled(t *testing.T) {
 		_, addr := startPackets(t, Limits{}, listen)
 		for _, called := range []string{"127.0.0.1", "127.0.0.2"} {
 			nc := dialUDP(t, &net.UDPAddr{IP: net.ParseIP(called), Port: addr.Port}) // connected, so it accepts replies from that address only
-			got, err := CallPacket(kit.Within(t, 5*time.Second), nc, Call{Prog: testProg + 2, Vers: 1}, nil)
+			got, err := CallPacket(kit.Within(t, kit.Patience), nc, Call{Prog: testProg + 2, Vers: 1}, nil)
 			if err != nil {
 				t.Fatalf("%s, called at %s: %v", listen, called, err)
 			}
@@ -149,7 +149,7 @@ func TestServePacket_isSilentOnWhatIsNoCall(t *testing.T) {
 		send(t, nc, b)
 	}
 	send(t, nc, callRecord(Call{XID: 99, Prog: testProg, Vers: 2, Proc: procNull}))
-	kit.Must(t, nc.SetReadDeadline(time.Now().Add(10*time.Second)))
+	kit.Must(t, nc.SetReadDeadline(time.Now().Add(kit.Patience)))
 	buf := make([]byte, 100)
 	n, err := nc.Read(buf)
 	if err != nil {
@@ -178,7 +178,7 @@ func TestServePacket_dropsCallsPastTheLimit(t *testing.T) {
 		t.Errorf("%d calls run at once, limit 2", n)
 	}
 	close(ts.release)
-	if _, err := CallPacket(kit.Within(t, 10*time.Second), dialUDP(t, addr), Call{Prog: testProg, Vers: 2, Proc: procNull}, nil); err != nil {
+	if _, err := CallPacket(kit.Within(t, kit.Patience), dialUDP(t, addr), Call{Prog: testProg, Vers: 2, Proc: procNull}, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -188,12 +188,12 @@ func TestServePacket_shutdownAnswersWhatIsInFlight(t *testing.T) {
 	nc := dialUDP(t, addr)
 	answered := make(chan error, 1)
 	go func() {
-		_, err := CallPacket(kit.Within(t, 10*time.Second), nc, Call{Prog: testProg, Vers: 2, Proc: procBlock}, nil)
+		_, err := CallPacket(kit.Within(t, kit.Patience), nc, Call{Prog: testProg, Vers: 2, Proc: procBlock}, nil)
 		answered <- err
 	}()
 	<-ts.started
 	down := make(chan error, 1)
-	go func() { down <- ts.Shutdown(kit.Within(t, 10*time.Second)) }()
+	go func() { down <- ts.Shutdown(kit.Within(t, kit.Patience)) }()
 	close(ts.release)
 	if err := <-answered; err != nil {
 		t.Error(err)
@@ -227,7 +227,7 @@ func TestCallPacket_asksAgain(t *testing.T) {
 			}
 		}
 	}()
-	got, err := CallPacket(kit.Within(t, 10*time.Second), dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), Call{Prog: testProg, Vers: 2}, nil)
+	got, err := CallPacket(kit.Within(t, kit.Patience), dialUDP(t, pc.LocalAddr().(*net.UDPAddr)), Call{Prog: testProg, Vers: 2}, nil)
 	if err != nil || !bytes.Equal(got, make([]byte, 4)) {
 		t.Errorf("%x, %v", got, err)
 	}
@@ -246,7 +246,7 @@ func TestHeard(t *testing.T) {
 	}
 	before := time.Now()
 	c := ts.client(t)
-	if _, err := c.Call(kit.Within(t, 10*time.Second), Call{Prog: testProg, Vers: 2}, nil); err != nil {
+	if _, err := c.Call(kit.Within(t, kit.Patience), Call{Prog: testProg, Vers: 2}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if got := ts.Heard(peer, "desk"); got.Before(before) {
@@ -256,7 +256,7 @@ func TestHeard(t *testing.T) {
 		t.Errorf("another machine was heard at %v", got)
 	}
 	named := Call{Prog: testProg, Vers: 2, Cred: Credential{Flavor: AuthSys, Machine: "desk"}}
-	if _, err := c.Call(kit.Within(t, 10*time.Second), named, nil); err != nil {
+	if _, err := c.Call(kit.Within(t, kit.Patience), named, nil); err != nil {
 		t.Fatal(err)
 	}
 	if desk, other := ts.Heard(peer, "desk"), ts.Heard(peer, "laptop"); desk.Before(before) || !other.IsZero() {

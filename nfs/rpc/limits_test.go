@@ -9,14 +9,15 @@ import (
 )
 
 func TestServer_halfRecordIsGivenUp(t *testing.T) {
-	ts := startServer(t, Limits{Read: 50 * time.Millisecond, Linger: time.Millisecond})
-	for _, stream := range [][]byte{{0x80}, {0x80, 0, 1, 0}, mark(true, make([]byte, 256))[:100]} {
-		nc := kit.DialRaw(t, ts.addr)
-		send(t, nc, stream)
-		if b, err := io.ReadAll(nc); len(b) != 0 || err != nil {
-			t.Errorf("the server sent % x, %v; want a closed connection", b, err)
+	simulatedAndReal(t, Limits{Read: 50 * time.Millisecond, Linger: time.Millisecond}, func(t *testing.T, ts *testServer) {
+		for _, stream := range [][]byte{{0x80}, {0x80, 0, 1, 0}, mark(true, make([]byte, 256))[:100]} {
+			nc := ts.dial(t)
+			send(t, nc, stream)
+			if b, err := io.ReadAll(nc); len(b) != 0 || err != nil {
+				t.Errorf("the server sent % x, %v; want a closed connection", b, err)
+			}
 		}
-	}
+	})
 }
 
 func TestServer_idleConnectionIsClosedOnlyWithoutCalls(t *testing.T) {

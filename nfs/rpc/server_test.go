@@ -63,6 +63,16 @@ func simulateServer(t *testing.T, limits Limits, test func(*testing.T, *testServ
 	})
 }
 
+// simulatedAndReal runs a test whose limits a busy machine could miss. Only make test-long also runs it on real sockets.
+func simulatedAndReal(t *testing.T, limits Limits, test func(*testing.T, *testServer)) {
+	t.Helper()
+	t.Run("simulated", func(t *testing.T) { simulateServer(t, limits, test) })
+	t.Run("real", func(t *testing.T) {
+		tier.Long(t)
+		test(t, startServer(t, limits))
+	})
+}
+
 func serveAt(t *testing.T, l net.Listener, limits Limits) *testServer {
 	t.Helper()
 	ts := &testServer{started: make(chan struct{}, 1000), release: make(chan struct{})}
@@ -157,7 +167,7 @@ func startCall(ctx context.Context, c *Client, proc uint32) <-chan error {
 }
 
 func testContext(t *testing.T) context.Context {
-	return kit.Within(t, 20*time.Second)
+	return kit.Within(t, kit.PatienceOr(20*time.Second))
 }
 
 func echo(ctx context.Context, c *Client, b []byte) error {
@@ -328,7 +338,7 @@ func TestServer_malformedStreamEndsItsConnectionOnly(t *testing.T) {
 // waitFor polls, because nothing announces the other goroutine's state.
 func waitFor(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !cond(); {
+	for deadline := time.Now().Add(kit.PatienceOr(20 * time.Second)); !cond(); {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited too long for %s", what)
 		}

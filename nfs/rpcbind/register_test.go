@@ -98,7 +98,7 @@ func addrOf(s Service) string {
 }
 
 func TestRegister(t *testing.T) {
-	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, kit.Patience)
 	r, err := Register(ctx, b.socket, netip.MustParseAddr("0.0.0.0"), services[:1])
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestRegister(t *testing.T) {
 
 func TestRegister_leavesOthersAlone(t *testing.T) {
 	for _, netid := range []string{TCP, UDP} {
-		b, ctx := newBook(t), kit.Within(t, 10*time.Second)
+		b, ctx := newBook(t), kit.Within(t, kit.Patience)
 		other := another(t)
 		other.Netid = netid
 		held := Entry{100021, 4, netid, addrOf(other), "superuser"}
@@ -135,7 +135,7 @@ func TestRegister_leavesOthersAlone(t *testing.T) {
 }
 
 func TestRegister_replacesWhoIsGone(t *testing.T) {
-	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, kit.Patience)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -153,7 +153,7 @@ func TestRegister_replacesWhoIsGone(t *testing.T) {
 }
 
 func TestRegister_takesBackWhatItDidWhenRefused(t *testing.T) {
-	b, ctx := newBook(t), kit.Within(t, 10*time.Second)
+	b, ctx := newBook(t), kit.Within(t, kit.Patience)
 	b.hold(100021) // the second program in services
 	if _, err := Register(ctx, b.socket, netip.MustParseAddr("127.0.0.1"), services); err == nil || len(b.entries()) != 0 {
 		t.Errorf("%v, left: %v", err, b.entries())
@@ -182,7 +182,7 @@ func TestRegister_withRpcbind(t *testing.T) {
 		t.Log(out.String())
 	}()
 	socket := fmt.Sprintf("/proc/%d/root%s", cmd.Process.Pid, Socket)
-	call := kit.Within(t, 20*time.Second)
+	call := kit.Within(t, kit.Patience)
 	var r *Registration
 	var err error
 	again := time.NewTicker(10 * time.Millisecond)

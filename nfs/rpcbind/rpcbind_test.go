@@ -74,7 +74,7 @@ func TestPort(t *testing.T) {
 		}{
 			{100003, 3, TCP, 2049}, {100003, 4, TCP, 0}, {100003, 3, UDP, 0}, {100021, 4, UDP, 4045}, {1, 1, TCP, 0},
 		} {
-			port, err := portAt(kit.Within(t, 10*time.Second), new(net.Dialer), addr, c.prog, c.vers, c.network)
+			port, err := portAt(kit.Within(t, kit.Patience), new(net.Dialer), addr, c.prog, c.vers, c.network)
 			if port != c.want || (err != nil) != (c.want == 0) || err != nil && !errors.Is(err, ErrNotRegistered) {
 				t.Errorf("%s: %d version %d by %s: %d, %v; want %d", host, c.prog, c.vers, c.network, port, err, c.want)
 			}
@@ -92,7 +92,7 @@ func TestPort_byUDP(t *testing.T) {
 	served := make(chan error, 1)
 	go func() { served <- s.ServePacket(pc) }()
 	defer closed(t, s, served, 1)
-	port, err := portAt(kit.Within(t, 10*time.Second), new(net.Dialer), pc.LocalAddr().(*net.UDPAddr).AddrPort(), 100003, 3, TCP)
+	port, err := portAt(kit.Within(t, kit.Patience), new(net.Dialer), pc.LocalAddr().(*net.UDPAddr).AddrPort(), 100003, 3, TCP)
 	if err != nil || port != 2049 {
 		t.Errorf("%d, %v", port, err)
 	}
@@ -112,7 +112,7 @@ func TestPort_nobodyThere(t *testing.T) {
 
 func TestServer(t *testing.T) {
 	addr := serve(t, "127.0.0.1", NewProgram(services))
-	c, ctx := dial(t, addr), kit.Within(t, 10*time.Second)
+	c, ctx := dial(t, addr), kit.Within(t, kit.Patience)
 	encode := func(f func(e *xdr.Encoder)) []byte {
 		var e xdr.Encoder
 		f(&e)

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/internal/test/crashdisk"
+	"bfsd/internal/test/kit"
 )
 
 // slowMark is a disk on which a sync of the high-water mark covers what was written before it, but ends only when the
@@ -62,7 +63,7 @@ func TestAMarkWrittenDuringASyncIsSyncedToo(t *testing.T) {
 	<-synced
 	select {
 	case <-synced:
-	case <-time.After(20 * time.Second):
+	case <-time.After(kit.Patience):
 		t.Error("the second mark is never synced")
 	}
 	if end := onDisk(); end != s.next {

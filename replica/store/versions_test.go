@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
 
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/kit"
@@ -83,18 +85,25 @@ func TestASearchDoesNotPassDeletedPages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	spent := func() time.Duration { // by this thread: a busy machine does not add its pauses
+		var now unix.Timespec
+		kit.Must(t, unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now))
+		return time.Duration(now.Nano())
+	}
 	read := func(version uint64, from int) (took time.Duration, found int) {
-		began := time.Now()
+		began := spent()
 		if _, err := s.PagesOf(version, key(from), key(pages), func(_, _ []byte) bool { found++; return true }); err != nil {
 			t.Fatal(err)
 		}
-		return time.Since(began), found
+		return spent() - began, found
 	}
 	all, found := read(1, 0)
 	if found != pages {
 		t.Fatalf("found %d pages before they were deleted", found)
 	}
-	least := all // a busy machine only adds time
+	least := all // cold caches and the garbage collector only add time
 	for from := range 10 {
 		took, gone := read(0, from)
 		if gone != 0 {

@@ -50,7 +50,7 @@ func TestAnUnansweredConnectionAttemptEndsSoon(t *testing.T) {
 	g.quick = func(c *Config) { c.ConnectTimeout = 50 * time.Millisecond }
 	client := g.make(t, clientP(100), ignore)
 	addr, open := mutePort(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // the kernel itself gives up after two
 	defer cancel()
 	var timeout net.Error
 	if c, err := client.cfg.connect(ctx, addr); !errors.As(err, &timeout) || !timeout.Timeout() {

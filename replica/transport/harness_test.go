@@ -26,14 +26,14 @@ func replicaP(id uint32) wire.Principal { return wire.Principal{Role: wire.RoleR
 func clientP(id uint32) wire.Principal  { return wire.Principal{Role: wire.RoleClient, ID: id} }
 
 // patience is the timeout of eventually; only a failing test waits so long.
-const patience = 20 * time.Second
+func patience() time.Duration { return kit.PatienceOr(20 * time.Second) }
 
 // eventually polls until a condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()
 	for began := time.Now(); !condition(); time.Sleep(time.Millisecond) {
-		if time.Since(began) > patience {
-			t.Fatalf("waited %v for: %s", patience, what)
+		if time.Since(began) > patience() {
+			t.Fatalf("waited %v for: %s", patience(), what)
 		}
 	}
 }
@@ -101,6 +101,8 @@ func (g *group) make(t testing.TB, p wire.Principal, handler Handler) *Transport
 	}
 	if g.network != nil {
 		cfg.Dial = g.network.Dial
+	} else { // a busy machine must break no link
+		cfg.HandshakeTimeout, cfg.DeadAfter = kit.Patience, kit.Patience
 	}
 	if g.quick != nil {
 		g.quick(&cfg)

@@ -38,7 +38,7 @@ func connectAs(t *testing.T, g *group, self wire.Principal, key ed25519.PrivateK
 	}
 	conn := tls.Client(raw, cfg)
 	t.Cleanup(func() { conn.Close() })
-	kit.Must(t, conn.SetDeadline(time.Now().Add(patience)))
+	kit.Must(t, conn.SetDeadline(time.Now().Add(patience())))
 	welcome := make([]byte, headerSize)
 	if _, err := io.ReadFull(conn, welcome); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func TestAHandshakeThatTakesTooLongIsCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetReadDeadline(time.Now().Add(patience())); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.ReadAll(conn); errors.Is(err, os.ErrDeadlineExceeded) {
@@ -192,7 +192,7 @@ func TestAHandshakeThatTakesTooLongIsCutOff(t *testing.T) {
 
 func TestUnauthenticatedConnectionsOfOneAddressAreLimited(t *testing.T) {
 	g := newGroup(t, 4, "gateway")
-	g.quick = func(c *Config) { c.HandshakesPerHost, c.HandshakeTimeout = 3, patience }
+	g.quick = func(c *Config) { c.HandshakesPerHost, c.HandshakeTimeout = 3, patience() }
 	replica := g.start(t, replicaP(0), ignore)
 	var idle []net.Conn
 	for range 3 {
@@ -209,7 +209,7 @@ func TestUnauthenticatedConnectionsOfOneAddressAreLimited(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if err := conn.SetReadDeadline(time.Now().Add(patience / 2)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(patience() / 2)); err != nil {
 			t.Fatal(err)
 		}
 		_, err = conn.Read(make([]byte, 1))

@@ -22,8 +22,7 @@ func TestLinksAreRenewedWithoutLoss(t *testing.T) {
 		"after some time":    func(c *Config) { c.RenewAfter = 30 * time.Millisecond },
 		"after some records": func(c *Config) { c.RenewAfter, c.recordsMax = time.Second, 50 },
 	} {
-		t.Run(name, func(t *testing.T) {
-			g := newGroup(t, 1, "gateway")
+		test := func(t *testing.T, g *group) {
 			g.quick = change
 			var mu sync.Mutex
 			got := map[wire.Principal]map[uint64]bool{replicaP(0): {}, clientP(100): {}}
@@ -87,6 +86,11 @@ func TestLinksAreRenewedWithoutLoss(t *testing.T) {
 				}
 				t.Logf("%v: %d links", tr.cfg.Self, p.Links)
 			}
+		}
+		t.Run(name, func(t *testing.T) { newGroup(t, 1, "gateway").simulate(t, test) })
+		t.Run(name+" on real sockets", func(t *testing.T) {
+			tier.Long(t) // a busy machine may need more than retiredFor to empty a link
+			test(t, newGroup(t, 1, "gateway"))
 		})
 	}
 }

@@ -32,7 +32,7 @@ func TestABlockedHandlerHoldsTwoLinksAtMost(t *testing.T) {
 	frame := make([]byte, 1<<20)
 	eventually(t, "more links", func() bool {
 		client.Send(replicaP(0), frame)
-		return peerStats(t, replica, clientP(100)).Links >= 8
+		return peerStats(t, replica, clientP(100)).Links >= 8 && most.Load() > 0
 	})
 	if n := most.Load(); n == 0 || n > readersMax {
 		t.Errorf("%d handlers are blocked for one peer, want 1 to %d", n, readersMax)

@@ -67,7 +67,7 @@ func newPatient(t *testing.T) *patient {
 	dir := filepath.Join(t.TempDir(), "c")
 	kit.Must(t, clusterdir.Write(dir, cluster, ids, nil, nil))
 	p.x = &examination{file: cluster, chain: epoch.Begin(cluster), cluster: cluster, Options: Options{
-		Config: filepath.Join(dir, "cluster.toml"), Timeout: 2 * time.Second, Build: "v1",
+		Config: filepath.Join(dir, "cluster.toml"), Timeout: kit.Patience, Build: "v1",
 	}, machine: machine{
 		openFiles: func() (uint64, error) { return 1 << 16, nil },
 		free:      func(string) (uint64, error) { return 1 << 36, nil },
@@ -224,10 +224,15 @@ func TestDoctorFindings(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPatient(t)
 			tt.harm(p)
-			p.x.Timeout = time.Second
-			if tt.about == "configuration" {
+			switch {
+			case tt.about == "configuration":
 				p.x.configuration() // the other checks would dial addresses that are not the test's
-			} else {
+			case tt.name == "nothing" || strings.Contains(tt.name, "clock"):
+				kit.Promptly(t, time.Second/2, func() { // a slow answer blurs the reading of a clock
+					p.x.findings = nil
+					p.examine(0)
+				})
+			default:
 				p.examine(0)
 			}
 			if !p.found(tt.severity, tt.about, tt.what) {

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/observe"
@@ -33,11 +35,20 @@ func (p *patient) wrong() (about []string) {
 // expectWrong examines the group, and checks what is called wrong and a part of the text.
 func (p *patient) expectWrong(text string, about ...string) Report {
 	p.t.Helper()
-	report := p.x.group(p.t.Context())
-	if !slices.Equal(p.wrong(), about) || !strings.Contains(p.text(), text) {
-		p.t.Errorf("want %q wrong, and %q; found:\n%s", about, text, p.text())
+	report, err := p.findsWrong(text, about...)
+	if err != nil {
+		p.t.Error(err)
 	}
 	return report
+}
+
+// findsWrong is expectWrong that returns the difference.
+func (p *patient) findsWrong(text string, about ...string) (Report, error) {
+	report := p.x.group(p.t.Context())
+	if !slices.Equal(p.wrong(), about) || !strings.Contains(p.text(), text) {
+		return report, fmt.Errorf("want %q wrong, and %q; found:\n%s", about, text, p.text())
+	}
+	return report, nil
 }
 
 func (p *patient) expectNoAdvice(words ...string) {
@@ -84,9 +95,13 @@ func TestTwoStoppedReplicasAreBlamedAlone(t *testing.T) {
 func TestAFrozenProcessIsNoClosedPort(t *testing.T) {
 	tier.Slow(t)
 	p := newPatient(t)
-	p.x.Timeout = time.Second
 	p.x.cluster.Replicas[2].Status = p.x.cluster.Replicas[2].Peer // only the kernel accepts there
-	report := p.expectWrong("its process hangs", "replica 2")
+	var report Report
+	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) (err error) {
+		p.x.Timeout, p.x.findings = timeout, nil
+		report, err = p.findsWrong("its process hangs", "replica 2")
+		return err
+	})
 	p.expectNoAdvice("Open that port", "Start")
 	if line := report.Line(p.x.cluster); !strings.Contains(line, "replica 2 accepts connections, but does not answer") {
 		t.Errorf("status says %q", line)
@@ -186,7 +201,6 @@ func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPatient(t)
-			p.x.Timeout = time.Minute // all answer, however busy the machine is
 			replace(p)
 			p.status("0 of 4 replicas up", "replica 3 is not at its address: another cluster answers there")
 			p.expectWrong("another cluster", "replica 0", "replica 1", "replica 2", "replica 3", "group")
@@ -232,12 +246,15 @@ func (p *patient) useNames(lookup func() error) {
 func TestASlowLookupIsNamedAndHidesNoReplica(t *testing.T) {
 	tier.Slow(t)
 	p := newPatient(t)
-	p.x.Timeout = time.Second
-	p.useNames(func() error {
-		time.Sleep(p.x.Timeout + p.x.Timeout/4) // the fault itself
-		return nil
+	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) error {
+		p.x.Timeout, p.x.findings = timeout, nil
+		p.useNames(func() error {
+			time.Sleep(timeout + timeout/4) // the fault itself
+			return nil
+		})
+		_, err := p.findsWrong("looking up a.test takes")
+		return err
 	})
-	p.expectWrong("looking up a.test takes")
 	p.status("4 of 4 replicas up", "looking up a.test takes")
 }
 

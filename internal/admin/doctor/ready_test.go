@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -74,7 +75,7 @@ func TestStatusShowsWhoIsStarting(t *testing.T) {
 	for i := range cluster.Replicas {
 		cluster.Replicas[i].Status = server.Listener.Addr().String()
 	}
-	report := Ask(t.Context(), cluster, 10*time.Second)
+	report := Ask(t.Context(), cluster, kit.Patience)
 	var out strings.Builder
 	if err := report.Print(&out, cluster, "cluster.toml"); err != nil {
 		t.Fatal(err)
@@ -117,8 +118,10 @@ func TestStatusNamesAWrongClock(t *testing.T) {
 		defer server.Close()
 		cluster.Replicas[i].Status = server.Listener.Addr().String()
 	}
+	var report Report
+	kit.Promptly(t, time.Second, func() { report = Ask(t.Context(), cluster, kit.Patience) }) // a slow answer blurs the reading of a clock
 	var out strings.Builder
-	if err := Ask(t.Context(), cluster, 10*time.Second).Print(&out, cluster, "cluster.toml"); err != nil {
+	if err := report.Print(&out, cluster, "cluster.toml"); err != nil {
 		t.Fatal(err)
 	}
 	if text := out.String(); !strings.Contains(text, "\nreplica 2: its clock is off by -") || strings.Count(text, "its clock") != 1 {

@@ -59,9 +59,13 @@ func TestACopyEndsOnlyWithoutProgress(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "no answer in time") {
 		t.Errorf("a host that reads nothing: %v", err)
 	}
-	got, err := ssh(t.Context(), "a", 2*time.Second, io.LimitReader(slowLink(time.Tick(50*time.Millisecond)), 50), "cat")
-	if err != nil || len(got) != 50 {
-		t.Errorf("a slow copy ends after %d bytes: %v", len(got), err)
+	var got string
+	kit.AtAnyPace(t, 2*time.Second, func(timeout time.Duration) error {
+		got, err = ssh(t.Context(), "a", timeout, io.LimitReader(slowLink(time.Tick(timeout/40)), 50), "cat")
+		return err
+	})
+	if len(got) != 50 {
+		t.Errorf("a slow copy ends after %d bytes", len(got))
 	}
 }
 

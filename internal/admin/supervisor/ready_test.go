@@ -15,6 +15,7 @@ import (
 
 	"bfsd/internal/base/child"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -31,7 +32,12 @@ func TestUpWaitsWhileTheFilesAreLoaded(t *testing.T) {
 	cluster := &config.Cluster{Replicas: []config.Replica{{Status: page.Listener.Addr().String()}}}
 	var messages bytes.Buffer
 	nobody := net.JoinHostPort("127.0.0.1", strconv.Itoa(harness.FreePort(t)))
-	err := waitReady(t.Context(), &messages, nobody, nil, cluster, 50*time.Millisecond)
+	var err error
+	kit.Promptly(t, 5*time.Second, func() { // the timeout of loadingPhases
+		asked.Store(0)
+		messages.Reset()
+		err = waitReady(t.Context(), &messages, nobody, nil, cluster, 50*time.Millisecond)
+	})
 	if err == nil || !strings.Contains(err.Error(), "no answer within 50ms") {
 		t.Errorf("it ends with %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -31,7 +32,11 @@ func TestStop(t *testing.T) {
 			for p.LastWords(1) != "ready" { // it ignores or handles the signal from then on
 				time.Sleep(time.Millisecond)
 			}
-			err := p.Stop(2 * time.Second)
+			grace := kit.Patience
+			if tt.name == "never" {
+				grace = 2 * time.Second
+			}
+			err := p.Stop(grace)
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("%v, want %q", err, tt.want)
 			}

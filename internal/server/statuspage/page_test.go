@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -139,8 +140,9 @@ func TestAnswersAreChecked(t *testing.T) {
 	c := testCluster(4)
 	c.Replicas[0].Status, c.Replicas[1].Status = s.Listener.Addr().String(), ""
 	g := newGatherer(Config{Cluster: c})
-	fetch := func(ctx context.Context, id int) (observe.Report, error) {
-		return g.fetch(ctx, id, c.Replicas[id].Status)
+	fetch := func(ctx context.Context, id int) (r observe.Report, err error) {
+		kit.Promptly(t, askTimeout, func() { r, err = g.fetch(ctx, id, c.Replicas[id].Status) })
+		return r, err
 	}
 	for name, tt := range map[string]struct {
 		answer http.HandlerFunc

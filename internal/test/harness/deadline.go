@@ -18,7 +18,7 @@ import (
 // Patience is the one deadline of a test with real processes: how long it waits for what must
 // happen. It bounds a hang only, and a test that misses it ends by Hung. Limits on pauses
 // belong in simulated time (internal/test/limits).
-const Patience = 5 * time.Minute
+const Patience = kit.Patience
 
 // deadline is Patience, except in the tests of this package.
 var deadline = Patience

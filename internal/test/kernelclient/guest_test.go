@@ -243,7 +243,7 @@ func TestExec(t *testing.T) {
 func TestCancelledJobEndsAndGuestLives(t *testing.T) {
 	t.Parallel()
 	n := newNetwork(t)
-	g := startGuest(t, n, GuestOptions{MemoryMiB: 256})
+	g := startGuest(t, n, GuestOptions{MemoryMiB: 256, HangGrace: kit.Patience})
 	ctx, cancel := context.WithCancel(t.Context())
 	_, err := g.Script(ctx, "echo started; sleep 1000; echo not reached", writerFunc(func(p []byte) {
 		if bytes.Contains(p, []byte("started")) {

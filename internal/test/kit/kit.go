@@ -68,7 +68,7 @@ func Dial(t testing.TB, addr string) *net.TCPConn {
 func DialRaw(t testing.TB, addr string) *net.TCPConn {
 	t.Helper()
 	conn := Dial(t, addr)
-	Must(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
+	Must(t, conn.SetDeadline(time.Now().Add(Patience)))
 	return conn
 }
 

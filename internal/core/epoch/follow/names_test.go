@@ -1,6 +1,7 @@
 package follow_test
 
 import (
+	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"bfsd/internal/base/resolve/resolvetest"
 	"bfsd/internal/core/epoch/follow"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/transport"
 )
@@ -15,8 +17,6 @@ import (
 // With each name's look-up longer than the timeout, a command must still find the current replicas.
 func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
 	tier.Slow(t)
-	const timeout = time.Second
-	resolvetest.Slow(t, timeout+timeout/10)
 	h := moved(t, 1)
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	h.Must(err)
@@ -28,6 +28,13 @@ func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
 	}
 	k, err := follow.Open(&file, "", quiet)
 	h.Must(err)
-	_ = k.RefreshWithin(t.Context(), nil, timeout) // nobody listens at the new addresses
+	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) error {
+		resolvetest.Slow(t, timeout+timeout/10)
+		_ = k.RefreshWithin(t.Context(), nil, timeout) // nobody listens at the new addresses
+		if k.Chain().Epoch() == 0 {
+			return errors.New("no later epoch was found")
+		}
+		return nil
+	})
 	expectChain(t, k, 1, 0)
 }
