@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -16,7 +15,6 @@ import (
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/core/epoch/follow"
-	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/observe"
@@ -35,20 +33,11 @@ func (p *patient) wrong() (about []string) {
 // expectWrong examines the group, and checks what is called wrong and a part of the text.
 func (p *patient) expectWrong(text string, about ...string) Report {
 	p.t.Helper()
-	report, err := p.findsWrong(text, about...)
-	if err != nil {
-		p.t.Error(err)
-	}
-	return report
-}
-
-// findsWrong is expectWrong that returns the difference.
-func (p *patient) findsWrong(text string, about ...string) (Report, error) {
 	report := p.x.group(p.t.Context())
 	if !slices.Equal(p.wrong(), about) || !strings.Contains(p.text(), text) {
-		return report, fmt.Errorf("want %q wrong, and %q; found:\n%s", about, text, p.text())
+		p.t.Errorf("want %q wrong, and %q; found:\n%s", about, text, p.text())
 	}
-	return report, nil
+	return report
 }
 
 func (p *patient) expectNoAdvice(words ...string) {
@@ -93,15 +82,11 @@ func TestTwoStoppedReplicasAreBlamedAlone(t *testing.T) {
 }
 
 func TestAFrozenProcessIsNoClosedPort(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t) // the other replicas must answer within a real second
 	p := newPatient(t)
+	p.x.Timeout = time.Second
 	p.x.cluster.Replicas[2].Status = p.x.cluster.Replicas[2].Peer // only the kernel accepts there
-	var report Report
-	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) (err error) {
-		p.x.Timeout, p.x.findings = timeout, nil
-		report, err = p.findsWrong("its process hangs", "replica 2")
-		return err
-	})
+	report := p.expectWrong("its process hangs", "replica 2")
 	p.expectNoAdvice("Open that port", "Start")
 	if line := report.Line(p.x.cluster); !strings.Contains(line, "replica 2 accepts connections, but does not answer") {
 		t.Errorf("status says %q", line)
@@ -201,6 +186,7 @@ func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPatient(t)
+			p.x.Timeout = time.Minute // all answer, however busy the machine is
 			replace(p)
 			p.status("0 of 4 replicas up", "replica 3 is not at its address: another cluster answers there")
 			p.expectWrong("another cluster", "replica 0", "replica 1", "replica 2", "replica 3", "group")
@@ -244,17 +230,14 @@ func (p *patient) useNames(lookup func() error) {
 }
 
 func TestASlowLookupIsNamedAndHidesNoReplica(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t) // the replicas must answer within a real second
 	p := newPatient(t)
-	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) error {
-		p.x.Timeout, p.x.findings = timeout, nil
-		p.useNames(func() error {
-			time.Sleep(timeout + timeout/4) // the fault itself
-			return nil
-		})
-		_, err := p.findsWrong("looking up a.test takes")
-		return err
+	p.x.Timeout = time.Second
+	p.useNames(func() error {
+		time.Sleep(p.x.Timeout + p.x.Timeout/4) // the fault itself
+		return nil
 	})
+	p.expectWrong("looking up a.test takes")
 	p.status("4 of 4 replicas up", "looking up a.test takes")
 }
 

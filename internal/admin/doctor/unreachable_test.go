@@ -2,11 +2,9 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/resolve/resolvetest"
@@ -17,7 +15,7 @@ import (
 
 // A command says at once if nobody can answer it, but not if some replica may.
 func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t) // its one look must end within a real second
 	cluster := &config.Cluster{}
 	for range 4 {
 		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -34,34 +32,21 @@ func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
 		t.Errorf("one replica listens, but: %v", err)
 	}
 	cluster.Replicas[0].Peer = cluster.Replicas[1].Peer
-	var reason string
-	kit.AtAnyPace(t, 2*startGrace, func(timeout time.Duration) error { // it says nothing if its one look times out
-		told := make(chan string, 1)
-		defer ExplainWait(t.Context(), cluster, "cluster.toml", func(reason string) { told <- reason })()
-		select {
-		case reason = <-told:
-			return nil
-		case <-time.After(timeout):
-			return errors.New("nobody listens, and it says nothing")
-		}
-	})
-	if !strings.Contains(reason, "the cluster is stopped") || !strings.Contains(reason, "bfsd replica --config cluster.toml") {
+	told := make(chan string, 1)
+	defer ExplainWait(t.Context(), cluster, "cluster.toml", func(reason string) { told <- reason })()
+	if reason := <-told; !strings.Contains(reason, "the cluster is stopped") || !strings.Contains(reason, "bfsd replica --config cluster.toml") {
 		t.Errorf("nobody listens, but: %s", reason)
 	}
 }
 
 func TestASlowLookUpHidesNoStoppedCluster(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t) // its one look must end within a real second
+	resolvetest.Slow(t, startGrace+startGrace/10)
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	kit.Must(t, err)
 	l.Close()
 	cluster := &config.Cluster{Replicas: []config.Replica{{Peer: resolvetest.Named(l.Addr().String())}}}
-	const lookUp = startGrace + startGrace/10
-	kit.Promptly(t, lookUp+startGrace, func() {
-		resolvetest.Slow(t, lookUp)
-		err = unreachable(t.Context(), cluster, "cluster.toml")
-	})
-	if err == nil || !strings.Contains(err.Error(), "the cluster is stopped") {
+	if err := unreachable(t.Context(), cluster, "cluster.toml"); err == nil || !strings.Contains(err.Error(), "the cluster is stopped") {
 		t.Errorf("nobody listens, but: %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 // localSSH installs an ssh that runs a login script, and then the command on this machine.
@@ -54,18 +55,15 @@ func (l slowLink) Read([]byte) (int, error) {
 }
 
 func TestACopyEndsOnlyWithoutProgress(t *testing.T) {
+	tier.Long(t) // the copy must never stall for two real seconds
 	localSSH(t, "")
 	_, err := ssh(t.Context(), "a", 50*time.Millisecond, strings.NewReader(strings.Repeat("x", 4<<20)), "sleep", "60")
 	if err == nil || !strings.Contains(err.Error(), "no answer in time") {
 		t.Errorf("a host that reads nothing: %v", err)
 	}
-	var got string
-	kit.AtAnyPace(t, 2*time.Second, func(timeout time.Duration) error {
-		got, err = ssh(t.Context(), "a", timeout, io.LimitReader(slowLink(time.Tick(timeout/40)), 50), "cat")
-		return err
-	})
-	if len(got) != 50 {
-		t.Errorf("a slow copy ends after %d bytes", len(got))
+	got, err := ssh(t.Context(), "a", 2*time.Second, io.LimitReader(slowLink(time.Tick(50*time.Millisecond)), 50), "cat")
+	if err != nil || len(got) != 50 {
+		t.Errorf("a slow copy ends after %d bytes: %v", len(got), err)
 	}
 }
 

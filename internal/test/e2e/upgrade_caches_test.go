@@ -68,14 +68,15 @@ func (n *neighbours) takeTurns() {
 // gateway's write is a hit. A busy machine may let a lease end, so some misses prove nothing.
 func (n *neighbours) awaitHitsBesideOtherWrites() {
 	n.T.Helper()
-	inARow := 0
 	harness.Await(n.T, "the new gateway to keep its cache beside the old one's writes", func() bool {
-		n.must(n.old.WriteAt(n.T.Context(), n.elsewhere, 0, n.content()))
-		inARow++
-		if !n.hits(n.today) {
-			inARow = 0
+		n.read(n.today) // the lease may have ended since the last poll
+		for range 5 {
+			n.must(n.old.WriteAt(n.T.Context(), n.elsewhere, 0, n.content()))
+			if !n.hits(n.today) {
+				return false
+			}
 		}
-		return inARow == 5
+		return true
 	}, func() string { return n.metricsAt(n.today.page) })
 }
 

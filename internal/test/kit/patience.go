@@ -32,20 +32,3 @@ func Promptly(t testing.TB, limit time.Duration, step func()) {
 	}
 	t.Fatalf("for %v, each try took %v or more", Patience, limit)
 }
-
-// AtAnyPace calls scene with a timeout, and doubles that until the scene succeeds. It is for a test
-// in which one step must outlast the timeout, and another must not. The scene derives its delays
-// from the timeout, so a wrong order of steps fails at every pace, and a busy machine does not.
-func AtAnyPace(t testing.TB, timeout time.Duration, scene func(timeout time.Duration) error) {
-	t.Helper()
-	for began := time.Now(); ; timeout *= 2 {
-		err := scene(timeout)
-		if err == nil {
-			return
-		}
-		if time.Since(began)+2*timeout > Patience {
-			t.Fatalf("even with a timeout of %v: %v", timeout, err)
-		}
-		t.Logf("with a timeout of %v: %v", timeout, err)
-	}
-}

@@ -1,7 +1,6 @@
 package follow_test
 
 import (
-	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -9,14 +8,15 @@ import (
 
 	"bfsd/internal/base/resolve/resolvetest"
 	"bfsd/internal/core/epoch/follow"
-	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/transport"
 )
 
 // With each name's look-up longer than the timeout, a command must still find the current replicas.
 func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t) // the refresh must end within a real second
+	const timeout = time.Second
+	resolvetest.Slow(t, timeout+timeout/10)
 	h := moved(t, 1)
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	h.Must(err)
@@ -28,13 +28,6 @@ func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
 	}
 	k, err := follow.Open(&file, "", quiet)
 	h.Must(err)
-	kit.AtAnyPace(t, time.Second, func(timeout time.Duration) error {
-		resolvetest.Slow(t, timeout+timeout/10)
-		_ = k.RefreshWithin(t.Context(), nil, timeout) // nobody listens at the new addresses
-		if k.Chain().Epoch() == 0 {
-			return errors.New("no later epoch was found")
-		}
-		return nil
-	})
+	_ = k.RefreshWithin(t.Context(), nil, timeout) // nobody listens at the new addresses
 	expectChain(t, k, 1, 0)
 }
