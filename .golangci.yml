@@ -67,9 +67,4 @@ linters:
         linters: [noctx, perfsprint, unparam]
       - path: internal/test/conformance/.*_test\.go # scripts, where "now now" is two arguments
         linters: [dupword]
-formatters:
-  enable:
-    - gofumpt
-  settings:
-    gofumpt:
-      module-path: bfsd # else a module path without a dot is taken for the standard library
+# No formatter: make lint runs gofumpt itself, which also sees the files behind build tags.
