@@ -102,7 +102,7 @@ func TestExport_filesThatMoveWithin(t *testing.T) {
 // Users can give a file many names, far down the tree. That must neither close it to others nor cost them much, so directories above
 // several names count once. Beyond a bound the file is in no export, rather than in one that may be the wrong one.
 func TestExport_filesWithManyNamesFarDown(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	x := newExported(t, Export{Path: "/"})
 	const depth = 2000
 	deep := func(name string) Handle {

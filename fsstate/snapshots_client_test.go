@@ -15,7 +15,7 @@ import (
 
 // Users of one machine walk about in a tree whose rights, names and exports change. By the rules of release 0.3 they find secrets.
 func TestNobodyReadsThroughASnapshotWhatWasAndIsClosed(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	t.Run("by the lookups of another user", readBelowAFormerlyClosedDirectory)
 	leaks := 0
 	for seed := range tier.Stretch[uint64](8, 60) {

@@ -92,7 +92,7 @@ func TestACopyIsTakenWhileOthersWrite(t *testing.T) {
 }
 
 func TestAClientWithoutPermissionGetsNoCopy(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
 		invokeMany(t, w.Client("user"), "op", 40)
 		w.AwaitEqual()

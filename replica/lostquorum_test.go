@@ -14,7 +14,7 @@ import (
 
 // A replica that first started after the others had founded the group has vouched for none of them.
 func TestThreeEmptyStoresDoNotOverruleAReplicaThatFirstStartedLate(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, d := range []config.Durability{config.Disk, config.Memory} {
 		withMishap(t, string(d), d, 0b0111, func(m mishap) {
 			for _, r := range m.victims {
@@ -40,7 +40,7 @@ func TestThreeEmptyStoresDoNotOverruleAReplicaThatFirstStartedLate(t *testing.T)
 
 // "Too many stores were set aside" in docs/recovery.md: one is, and another replica fails too soon.
 func TestAStoreComesBackIfAnotherReplicaFailsDuringTheTransfer(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for name, cure := range map[string]func(mishap){
 		"waiting": func(mishap) {},
 		"undo":    func(m mishap) { m.restart(m.undo(nil)) },
@@ -74,7 +74,7 @@ func (m mishap) fetchSlowly() *world.Replica {
 
 // A restart of the primary begins the estimated view, in which the replica votes while it fetches.
 func TestNoStoreComesBackAfterAVoteDuringTheTransfer(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	withMishap(t, "in doubt", config.Disk, 0b0100, func(m mishap) {
 		fetcher := m.fetchSlowly()
 		record := func() string {

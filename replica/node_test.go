@@ -93,7 +93,7 @@ func TestAPrimaryThatIsGoneIsReplaced(t *testing.T) {
 }
 
 func TestAStateThatTheDiskChangedIsFetchedAnew(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, tc := range []struct {
 		name, says string
 		change     func(meta *store.Meta, page []byte)

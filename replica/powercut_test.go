@@ -37,7 +37,7 @@ const startOperations = 250
 // lost in part or completely. Every acknowledged operation must survive exactly once, and no replica may report a
 // damaged disk.
 func TestAPowerCutOfAllReplicasLosesNothingAcknowledged(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	eachSeed(t, tier.Stretch(1, 3), stopped(servers(config.Disk, 4)), func(t *testing.T, w *world.World, rng *rand.Rand) {
 		u := newUser(w)
 		for cut := range tier.Stretch(8, 12) {

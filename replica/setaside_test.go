@@ -190,7 +190,7 @@ func TestAStoreIsTakenBackWhileAnotherReplicaWaits(t *testing.T) {
 }
 
 func TestThreeReplicasThatLoseTheirStoresWait(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	withMishap(t, "deleted before a checkpoint", config.Disk, 0b0111, func(m mishap) {
 		m.begin()
 		m.restart(m.deleteStore)

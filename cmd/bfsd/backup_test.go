@@ -257,7 +257,7 @@ func forged(t *testing.T, archive []byte) []byte {
 }
 
 func TestABackupThatIsNotWhatWasSignedIsRefused(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "backup.tar")
 	_, addr := harness.StartUp(s, dir)

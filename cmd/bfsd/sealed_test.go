@@ -63,7 +63,7 @@ func (m *machines) sealKey(member string) {
 // Where keys are sealed, new ones are sealed, too: those of operators and backups at once, and those of gateways once another
 // gateway's is.
 func TestAReplacedKeyStaysSealed(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	m.sealKey("operator-102")

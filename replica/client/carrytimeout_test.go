@@ -125,7 +125,7 @@ func lateOrders(t *testing.T, g *group, c *Client) (worst time.Duration) {
 
 // The network is slow for 20 requests, and then fast for 60.
 func TestANetworkThatWasSlowOnceEarnsNoPatience(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
 		g.relays = true

@@ -65,7 +65,7 @@ func (u *slowUplink) connect(carriers bool) *Client {
 // A gateway at home writes a file in calls of 1 MiB, as Linux does. However slow its uplink is, it sends hardly anything
 // twice.
 func TestLargeRequestsAreNotSentAgainWhileTheyLeave(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	const calls = 16
 	for _, k := range []struct {
 		mbit, callers int

@@ -121,7 +121,7 @@ func TestAClientThatLeavesOutABackupCannotRemoveACorrectPrimary(t *testing.T) {
 // A correct primary stands still for 15 ms now and then. Each time many requests are late, and the moment that they lose counts once.
 // Clients send all calls to all replicas, which is more than replica/client does.
 func TestShortStopsOfABusyPrimaryEndNoView(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	const slots, oneWay = 32, 1500 * microsecond
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval, cfg.Slots = 64, slots }, alice)
 	c.route = func(envelope) []int64 { return []int64{oneWay} }
@@ -197,7 +197,7 @@ func TestABurstBeyondTheHighWaterMark(t *testing.T) {
 
 // One in 100 proposals of a correct primary is 10 ms late. The punctual ones between them make up for that.
 func TestRareDelaysDoNotAddUp(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newCluster(t, 1, func(cfg *Config) { cfg.CheckpointInterval = 64 }, alice)
 	c.bench = true
 	c.lan(func(_ wire.ReplicaID, pp *wire.PrePrepare) int64 {

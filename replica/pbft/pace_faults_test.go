@@ -217,7 +217,7 @@ func TestAPrimaryWithEmptyBatches(t *testing.T) {
 
 // More requests wait than fit into the batches in flight. That is not the primary's fault.
 func TestABusyPrimaryStays(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, slots := range []int{8, 40} {
 		c := newCluster(t, 1, func(cfg *Config) {
 			cfg.CheckpointInterval, cfg.Slots, cfg.BatchRequests, cfg.BatchWindow = 64, slots, 4, 2

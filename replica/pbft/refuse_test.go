@@ -57,7 +57,7 @@ func TestPartialAuthenticatorsCostOneShortPause(t *testing.T) {
 
 // Many faulty clients take turns, each as soon as its request is proposed without assurance. Their attacks succeed ever more rarely.
 func TestFaultyClientsCauseEverFewerPauses(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	clients := []wire.ClientID{alice}
 	for i := range 60 {
 		clients = append(clients, wire.ClientID(1000+i))

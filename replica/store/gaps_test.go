@@ -70,7 +70,7 @@ func lostFrom(t *testing.T, fs vfs.FS) string {
 
 // A log file that ends after a whole batch looks complete to Pebble.
 func TestAGapBetweenLogFilesIsNoticed(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	fs := vfs.NewMem()
 	s := open(t, fs, Disk)
 	whole, ends := fillLogs(t, s, rand.New(rand.NewPCG(1, 2)))

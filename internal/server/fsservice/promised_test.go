@@ -10,7 +10,7 @@ import (
 
 // A replica reads a MiB each hour at least, so the test need not simulate a week.
 func TestDamageThatNobodyReadsIsRepaired(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	withFiles(t, inBlocks, 0, func(t *testing.T, g *group) {
 		g.Cluster.Tunables.CheckpointInterval = 8
 		g.Start()

@@ -16,7 +16,7 @@ import (
 // A replica recovers under its process id, so that systemd and bfsd up notice nothing. It
 // loads the program that is installed then. internal/server tests whole periods.
 func TestAReplicaRecoversInItsProcess(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	c := newCluster(harness.Local(t))
 	s, dir, built := c.Site, c.dir, c.program

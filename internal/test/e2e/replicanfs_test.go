@@ -32,7 +32,7 @@ func (c *cluster) useFrom(dial func(context.Context, string) (net.Conn, error), 
 // Replicas on a network serve NFS to nobody until the operator allows some clients; a gateway works from the start. A
 // cluster with open exports, as earlier releases made them, reports that, and one command closes it.
 func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	c := newLab(t, 4).init().start()
 	gateway := c.Addr(harness.Port)

@@ -275,7 +275,7 @@ type ends struct{ from, to *simnet.Machine }
 // Few seeds draw this: no disk can be read when the power comes back. Patient replicas wait for their
 // stores, and hasty ones take them back.
 func TestAllDisksAreAwayAfterAPowerCut(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, wait := range []time.Duration{diskPatience, hastyPatience} {
 		live(t, 1, func(w *life, rng *rand.Rand) {
 			for _, h := range w.hosts {
