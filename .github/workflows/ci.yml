@@ -5,43 +5,48 @@ on:
     branches: [main]
   pull_request:
   schedule:
-    - cron: "17 2 * * 0"
-  workflow_dispatch:
+    - cron: "17 2 * * *" # daily
+    - cron: "17 4 * * 0" # weekly
+  workflow_dispatch: # the daily and the weekly jobs
 
 permissions:
   contents: read
 
 jobs:
-  tests:
-    name: ${{ matrix.command }}
+  change:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     strategy:
       fail-fast: false
       matrix:
-        # A job may take six hours, so the weekly run gives the mutations one of their own.
-        command: >-
-          ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name)
-          && '[".ci/run"]' || '["make test-hours WITHOUT=mutations", "make hours/mutations"]') }}
-    runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.command == '.ci/run' && 90 || 360 }}
-    # The tests install Debian 12's packages, make network namespaces, and boot user-mode Linux,
-    # which runs programs from /dev/shm.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --init --tmpfs /dev/shm:exec,size=8g
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # the tests build earlier releases
-          persist-credentials: false
-      - name: Let root use the runner's clone
-        run: git config --system --add safe.directory '*'
-      - name: Install bzip2, which unpacks micromamba
-        run: apt-get -q update && apt-get -qy install bzip2
-      - uses: mamba-org/setup-micromamba@v2
-      - run: ${{ matrix.command }}
+        command: [.ci/run, make test-race GOFLAGS=-pgo=off]
+    name: ${{ matrix.command }}
+    uses: ./.github/workflows/command.yml
+    with:
+      command: ${{ matrix.command }}
+      minutes: 90
+
+  daily:
+    if: github.event.schedule == '17 2 * * *' || github.event_name == 'workflow_dispatch'
+    uses: ./.github/workflows/command.yml
+    with:
+      command: make test-long
+      minutes: 240
+
+  weekly:
+    if: github.event.schedule == '17 4 * * 0' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        # A job may take six hours, so the mutations have one of their own.
+        command: [make test-hours WITHOUT=mutations, make hours/mutations]
+    name: ${{ matrix.command }}
+    uses: ./.github/workflows/command.yml
+    with:
+      command: ${{ matrix.command }}
+      minutes: 360
 
   vulnerabilities:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    if: github.event.schedule == '17 4 * * 0' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:

@@ -9,8 +9,8 @@ import (
 )
 
 func TestTheWorkflowIsValid(t *testing.T) {
-	tier.Long(t)
-	cmd := exec.CommandContext(t.Context(), prereq.Program(t, "actionlint"), ".github/workflows/ci.yml")
+	tier.Check(t)
+	cmd := exec.CommandContext(t.Context(), prereq.Program(t, "actionlint"), ".github/workflows/ci.yml", ".github/workflows/command.yml")
 	cmd.Dir = "../../.."
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("actionlint: %v\n%s", err, out)
