@@ -107,7 +107,7 @@ SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRe
 
 # A run draws one seed, which its parts inherit. make long/PART SEED=N repeats a part.
 ifndef SEED
-export SEED := $(shell echo $${BFSD_COMMIT_SEED:-$$((RANDOM * 32768 + RANDOM + 1))})
+export SEED := $(or $(BFSD_COMMIT_SEED),$(shell echo $$((RANDOM * 32768 + RANDOM + 1))))
 endif
 # Up to the check, the same files must give the same result.
 $(first) $(check): override SEED = 1
