@@ -16,7 +16,7 @@ import (
 )
 
 func TestTheBackupOfADiskWithABadBlockHasEverythingElse(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	dir, s := filepath.Join(t.TempDir(), "cluster"), harness.Local(t)
 	up, addr := harness.StartUp(s, dir)
 	root, c := s.MountLibrary(addr)

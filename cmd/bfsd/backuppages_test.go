@@ -187,7 +187,7 @@ func TestBackupsAndChecksTakeLittleMemory(t *testing.T) {
 
 // The disk changes a file between the check of a backup and its use. No other file may get into the new cluster, and no partial one stay.
 func TestAFileThatChangesOnItsDiskIsAnError(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	path := filepath.Join(t.TempDir(), "large")
 	largeBackup(t, path, 0)
 	in, err := dump.Import{Archive: path}.Open()

@@ -64,7 +64,7 @@ func TestBenchComparesWithTheLastDirectory(t *testing.T) {
 }
 
 func TestBenchSaysWhatItCannotDo(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for name, test := range map[string]struct {
 		cc, arg string
 		code    int

@@ -151,7 +151,7 @@ func TestInitWritesKeysThatOnlyTheirOwnerCanRead(t *testing.T) {
 }
 
 func TestASealedKeyNeedsItsPassphrase(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "passphrase")
 	if err := os.WriteFile(secret, []byte("correct horse\n"), 0o600); err != nil {
@@ -214,7 +214,7 @@ func TestUpComesBackWithItsData(t *testing.T) {
 
 // With all optimisations off in cluster.toml, a cluster serves the same files.
 func TestAClusterServesItsFilesWithAllOptimisationsOff(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	addr := s.Addr(harness.FreePort(t))
@@ -289,7 +289,7 @@ func TestAClusterWhoseFileWasLostKeepsItsKeys(t *testing.T) {
 }
 
 func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	addr := s.Addr(harness.FreePort(t))
@@ -307,7 +307,7 @@ func TestAStartInMemoryMakesOtherHandles(t *testing.T) {
 }
 
 func TestDurabilityDoesNotHideFiles(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	up, _ := harness.StartUp(s, dir, "--durability", "os")
@@ -319,7 +319,7 @@ func TestDurabilityDoesNotHideFiles(t *testing.T) {
 }
 
 func TestUpStartsWithoutAReplicaThatCannot(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := filepath.Join(t.TempDir(), "a dir with 'odd' name")
 	addr := s.Addr(harness.FreePort(t))
@@ -364,7 +364,7 @@ func TestTwoUpsOnOneDirectoryAreRefused(t *testing.T) {
 }
 
 func TestAReplicaThatWasKilledCanBeStartedAgain(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	up, addr := harness.StartUp(s, dir)

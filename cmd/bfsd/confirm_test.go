@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyATerminalIsAskedBeforeSnapshotsAreDeleted(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	file := dir + "/cluster.toml"
@@ -38,7 +38,7 @@ func TestOnlyATerminalIsAskedBeforeSnapshotsAreDeleted(t *testing.T) {
 }
 
 func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	s.Run("gateway", "add", "mover", "--config", dir+"/cluster.toml")

@@ -11,7 +11,7 @@ import (
 
 // An unset shell variable must not select a default that does harm. Nothing is executed here.
 func TestEmptyValuesAreRefused(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, line := range []string{
 		"export --output backup --snapshot", "export --output backup --stopped 0 --dir", "export --output", "import backup --check --trust",
 		"replica --id 0 --dir", "fsck --id 0 --dir", "doctor --id 0 --dir", "up --dir", "init --dir cluster --replace 1 --hosts",

@@ -22,7 +22,7 @@ import (
 )
 
 func TestTheExportPolicyIsChangedAtRunTime(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	_, gateway := harness.StartUp(s, dir)

@@ -28,7 +28,7 @@ func importHere(t *testing.T, archive string, flags ...string) (_ *config.Cluste
 
 // Both the trusted cluster.toml and that of the backup machine may be the first one.
 func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s, dir, safe := harness.Local(t), t.TempDir(), t.TempDir()
 	s.Init(dir, "--max-bytes", "16MiB")
 	harness.CheckpointFrequently(t, dir) // an export fills the log up to the next checkpoint

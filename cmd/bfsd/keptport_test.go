@@ -23,7 +23,7 @@ import (
 // While a gateway restarts, systemd keeps its port and the standard port open: clients can connect, and the next process answers their
 // calls. This test is systemd.
 func TestThePortsStayOpenWhileAGatewayRestarts(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	dir := initCluster(t)
 	notices, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(t.TempDir(), "notify"), Net: "unixgram"})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s, dir := harness.NewSite(t), t.TempDir()
 	_, addr := harness.StartUp(s, dir)
 	conf := filepath.Join(dir, "cluster.toml")

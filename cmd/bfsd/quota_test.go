@@ -48,7 +48,7 @@ func TestQuotasInJSONHaveTheLimitsThatApply(t *testing.T) {
 }
 
 func TestQuotaShowPrintsJSONWithAndWithoutQuotas(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	config := filepath.Join(dir, "cluster.toml")

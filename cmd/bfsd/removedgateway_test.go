@@ -15,7 +15,7 @@ import (
 // A directory that only one gateway may use stays closed to the others when that gateway is removed, because its laptop was stolen,
 // say. It also does when the operator then sets the policy that the command shows.
 func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	_, desk := harness.StartUp(s, dir)

@@ -20,7 +20,7 @@ import (
 // A gateway's stolen key is replaced by the instructions that bfsd init --replace-client prints. A replica that was
 // down gets the file before it starts. Then the gateway works with its new key, and no replica accepts the thief.
 func TestAGatewayGetsANewKey(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)

@@ -21,7 +21,7 @@ func passphraseFile(t *testing.T) string {
 
 // Without --passphrase-file the passphrase is missing, not wrong.
 func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	dir := filepath.Join(t.TempDir(), "c")
 	if code, _, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--max-bytes", "64MiB", "--passphrase-file", passphraseFile(t)); code != exit.OK {
 		t.Fatal(errs)

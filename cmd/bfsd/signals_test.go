@@ -132,7 +132,7 @@ func (w *interrupting) Write(b []byte) (int, error) {
 }
 
 func TestAnInterruptedExportStopsWriting(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	dir := t.TempDir()
 	harness.InitFrequent(t, dir) // an export fills the log up to the next checkpoint
 	_, addr := harness.StartUp(harness.Local(t), dir)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSimRunsTheFileSystem(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	var stdout, stderr bytes.Buffer
 	if code := run(t.Context(), []string{"sim", "--seeds", "20"}, &stdout, &stderr); code != exit.OK {
 		t.Fatalf("exit code %d: %s", code, stderr.String())
@@ -22,7 +22,7 @@ func TestSimRunsTheFileSystem(t *testing.T) {
 }
 
 func TestSimRepeatsASeed(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	trace := func() string {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), []string{"sim", "--seed", "3", "--trace", "--f", "2"}, &stdout, &stderr); code != exit.OK {

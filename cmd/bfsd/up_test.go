@@ -20,7 +20,7 @@ import (
 
 // After root has run bfsd up once in a user's directory, that user can still run it: all files belong to the user.
 func TestRootLeavesAClusterToItsUser(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	prereq.Root(t)
 	const user = 65534
 	s := harness.Local(t)
@@ -66,7 +66,7 @@ func TestRootLeavesAClusterToItsUser(t *testing.T) {
 
 // bfsd up does not outlive the processes that it runs.
 func TestUpEndsWithItsLastProcess(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	up, _ := harness.StartUp(s, dir)
@@ -91,7 +91,7 @@ func TestUpEndsWithItsLastProcess(t *testing.T) {
 
 // The children of a killed bfsd up keep their stores, ports and keys until they have shut down.
 func TestUpWaitsForTheChildrenOfAKilledOne(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	args := []string{"up", "--dir", dir, "--nfs", s.Addr(harness.FreePort(t)), "--status", s.Addr(0)}
@@ -113,7 +113,7 @@ func TestUpWaitsForTheChildrenOfAKilledOne(t *testing.T) {
 
 // The size of an existing file system changes by an order, not by a flag of bfsd up, which says so.
 func TestUpSaysThatAFlagDoesNotResize(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	args := []string{"up", "--dir", t.TempDir(), "--nfs", s.Addr(harness.FreePort(t)), "--max-bytes", "64MiB"}
 	s.Start(args...).Stop()
@@ -142,7 +142,7 @@ func TestThePrintedMountCommandNamesAnAddress(t *testing.T) {
 
 // bfsd up runs any gateway that the cluster accepts, and without one the replicas, because only they can register another.
 func TestAClusterOutlivesItsGateway(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "cluster.toml")
@@ -161,7 +161,7 @@ func TestAClusterOutlivesItsGateway(t *testing.T) {
 
 // A refused mount is an answer, too.
 func TestUpStartsAlthoughTheRootIsNotExported(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	s := harness.Local(t)
 	dir := t.TempDir()
 	s.Init(dir, "--max-bytes", "64MiB")

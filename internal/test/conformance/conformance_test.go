@@ -28,14 +28,14 @@ func seed(t *testing.T) uint64 {
 // TestKernelMount runs all checks on a kernel mount of an unreplicated server. The file system is the same as behind replicas,
 // but faster. The short form runs some checks on the newest kernel only, and most only on the other.
 func TestKernelMount(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	for _, mount := range []struct {
 		name    string
 		kernel  kernelclient.Kind
 		version version
 		tier    func(testing.TB)
 	}{
-		{"NFS 4.2 by this machine's kernel or Linux 6.1", kernelclient.Auto, version42, tier.Long},
+		{"NFS 4.2 by this machine's kernel or Linux 6.1", kernelclient.Auto, version42, tier.Check},
 		{"NFS 4.1 by this machine's kernel or Linux 6.1", kernelclient.Auto, version41, tier.Hours},
 		{"NFS 3 by this machine's kernel or Linux 6.1", kernelclient.Auto, version3, tier.Hours},
 		{"NFS 4.2 by the newest kernel", kernelclient.VM, version42, tier.Hours},

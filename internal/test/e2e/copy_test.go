@@ -77,7 +77,7 @@ func TestABackupKilledDuringACopyIsNotNoticed(t *testing.T) {
 }
 
 func TestPlainServesAKernelMount(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	s := harness.NewSite(t)
 	g := s.Guest()

@@ -74,7 +74,7 @@ func (r *crashRun) strike() string {
 // file system holds exactly the changes that it had acknowledged, byte for byte, according to a journal outside of it.
 // BFSD_SIZE sets the number of cycles. Every third one writes by NFS version 3.
 func TestKillingReplicasLosesNothingThatWasAcknowledged(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	cycles, r := tier.Size(t, tier.Stretch(3, 15)), newCrashRun(t, tier.Seed(t, 1))
 	g := r.Guest()

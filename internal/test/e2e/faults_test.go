@@ -43,7 +43,7 @@ func outages() []outage {
 // While a tree is copied through a kernel mount, the group loses its primary. No call fails, no byte is wrong, and the
 // remaining replicas end with the same state.
 func TestAnOutageOfThePrimaryIsSurvived(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	for _, o := range outages() {
 		t.Run(fmt.Sprintf("%s of %d", o.name, o.replicas), func(t *testing.T) {

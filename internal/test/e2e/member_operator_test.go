@@ -76,7 +76,7 @@ func startChanging(t *testing.T) *changing {
 }
 
 func TestAnInterruptedChangeOfReplicasIsMadeOnce(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	c := startChanging(t)
 	stale := c.elsewhere()
@@ -141,7 +141,7 @@ func TestANewOperatorChangesTheReplicas(t *testing.T) {
 // An operator tries a newcomer by hand, and then installs it, with another data directory. The key
 // of its first offer is lost then.
 func TestAChangeOfReplicasSurvivesSecondThoughts(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	c := startChanging(t)
 	stale, peer := c.elsewhere(), c.expect(0, 4).Replicas[3].Peer

@@ -15,7 +15,7 @@ import (
 
 // The printed command needs no options, and the client chooses version 4.2 by itself.
 func TestAMountNeedsNoOptions(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	s := harness.NewSite(t)
 	srv := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "12049"))

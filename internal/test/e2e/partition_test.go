@@ -93,7 +93,7 @@ func (c *cluster) at(ids []uint32) []*netlab.Host {
 // rest, and then recovers. No call fails, no byte is wrong, and the other replicas go on. The isolated ones catch up
 // during the work, and all end with the same state.
 func TestAPartitionIsSurvived(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	for _, p := range partitions() {
 		t.Run(fmt.Sprintf("%s of %d", p.name, p.replicas), func(t *testing.T) {

@@ -53,7 +53,7 @@ func awaitCaughtUp(s *harness.Site, dir string, id uint32, within time.Duration)
 // A replica with an empty disk joins a working group by state transfer, shows its progress in its status, and does not
 // disturb users.
 func TestAnEmptyReplicaJoinsUnderLoad(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	mib := tier.Size(t, tier.Stretch(8, 24)) // of files
 	s := harness.Local(t)

@@ -26,7 +26,7 @@ func flagsOf(help string) (flags []string) {
 
 // Users' scripts name the commands and flags of a release, and read the fields of its status.
 func TestTheFlagsAndStatusFieldsOfEachReleaseRemain(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	for _, commit := range releases.Commits() {
 		t.Run(commit, func(t *testing.T) {

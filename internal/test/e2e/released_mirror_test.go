@@ -48,7 +48,7 @@ var receivedByMirror = regexp.MustCompile(`received ([^,]+),`)
 
 // The mirror that a release has made is checked, exported and imported, and a run continues it.
 func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { mirrorGoesOn(t, storedBy(t, lastRelease)) })
 	for _, commit := range coveredByLast() { // the head of 0.5 has fewer fields

@@ -357,13 +357,13 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 }
 
 func TestAReleasesBackupOpensWhole(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	storedBy(t, lastRelease).backupOpensWhole(t)
 }
 
 func TestWhatAnOlderReleaseStoredOpensWhole(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	for _, commit := range releases.Commits() {
 		if commit != lastRelease {

@@ -30,7 +30,7 @@ sparse 0-4096 20971520-20971523`
 // Extended attributes, holes, access control lists and reserved space show only by NFS 4.2, which
 // the library client does not speak.
 func TestTheAttributesAndHolesOfAReleaseRemain(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	t.Run(lastRelease, func(t *testing.T) { attributesRemain(t, storedBy(t, lastRelease)) })
 	for _, commit := range append(coveredByLast(), release04) {

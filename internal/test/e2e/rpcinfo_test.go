@@ -10,7 +10,7 @@ import (
 
 // rpcinfo -p lists a server's programs. It needs an entry for the port mapper itself, first.
 func TestRpcinfoListsThePrograms(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	s := harness.NewSite(t)
 	s.Start("plain", "--nfs", s.Addr(harness.Port), "--rpcbind", "serve")

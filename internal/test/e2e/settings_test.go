@@ -14,7 +14,7 @@ import (
 // The commands for gateways, quotas and the size work, and say so. internal/server tests what the
 // replicas make of settings.
 func TestCommandsChangeSettings(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	u := newCluster(harness.Local(t)).init("--gateways", "g1", "--operators", "op1,op2").start()
 

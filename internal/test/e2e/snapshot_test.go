@@ -128,7 +128,7 @@ func upWithoutSchedule(s *harness.Site, flags ...string) *cluster {
 }
 
 func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	u := upWithoutSchedule(harness.NewSite(t))
 	u.bfsd("snapshot schedule --every 1d --hourly 24 --daily 14 --weekly 8")
@@ -188,7 +188,7 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 
 // The lines that begin with bin/bfsd run beside the cluster's directory, and the others on a machine that has mounted it.
 func TestTheSnapshotExampleOfTheReadmeWorksAtOnce(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	readme, err := os.ReadFile("../../../README.md")
 	example := regexp.MustCompile("(?s)## Yesterday's files.*?```sh\n(.*?)```").FindSubmatch(readme)

@@ -73,7 +73,7 @@ func (c hubCluster) restore(policy string) (string, error) {
 }
 
 func TestDoctorsAdviceGivesAMachineNoMoreRights(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newHubCluster(t)
 	c.bfsd("tls enable replica-0 replica.example")
 	c.bfsd("machine add desk --export /home --read-only")
@@ -95,7 +95,7 @@ func TestDoctorsAdviceGivesAMachineNoMoreRights(t *testing.T) {
 
 // Repeating machine add is the only way to see the mount command again, and to renew a certificate.
 func TestMachineAddSaysThatItLiftsALimit(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newHubCluster(t)
 	c.bfsd("machine add desk --export /home")
 	limited := c.bfsd("machine add desk --export /home --read-only --squash all")
@@ -108,7 +108,7 @@ func TestMachineAddSaysThatItLiftsALimit(t *testing.T) {
 }
 
 func TestSavedPolicyBringsAMachineBack(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newHubCluster(t)
 	without := c.bfsd("export-policy show")
 	c.bfsd("machine add desk")
@@ -140,7 +140,7 @@ func TestMachinesOutlastTheirGateway(t *testing.T) {
 }
 
 func TestMachineAddSaysThatAFrontEndHasNoCertificate(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newHubCluster(t)
 	c.bfsd("gateway remove hub")
 	c.gateway.Stop()
@@ -162,7 +162,7 @@ func TestMachineAddSaysThatAFrontEndHasNoCertificate(t *testing.T) {
 }
 
 func TestMachineAddSaysThatAReplicaIsOnLoopback(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newCluster(harness.Local(t)).init().start()
 	c.bfsd("tls enable replica-0 files.example")
 	if out := c.bfsd("machine add desk"); !strings.Contains(out, "other machines") && !strings.Contains(out, "loopback") {
@@ -182,7 +182,7 @@ func TestMachineAddRefusesCertificatesOfOthers(t *testing.T) {
 
 // The next start of the hub makes every mount wait.
 func TestDoctorNoticesUnusableTLSFiles(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	c := newHubCluster(t)
 	c.must(os.Chmod(filepath.Join(c.certs, certs.KeyFile), 0o644))
 	found, _ := c.attempt("doctor --timeout 1m")

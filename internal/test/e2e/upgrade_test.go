@@ -17,7 +17,7 @@ import (
 // file. One replica also goes back. A release that has dropped the old protocol versions is refused;
 // both sides log why, and the others go on.
 func TestRollingUpgrade(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	takeTurn(t)
 	rollingUpgradeFrom(t, lastRelease)
 }

@@ -27,7 +27,7 @@ const everything = ` --set replica.count=7,replica.storageClassName=disks,replic
 	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770,gateway.kind=Deployment,allowSuidAndDevices=true`
 
 func TestManifestsAreTheChartsOutput(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	d := newDesk(t, "helm")
 	d.run("helm lint --strict --kube-version 1.29.0 deploy/helm/bfsd --set monitoring.enabled=true" + everything)
 	d.run("mkdir out; deploy/helm/render out; diff -u <(cat deploy/kubernetes/*.yaml) <(cat out/*.yaml)")
@@ -75,7 +75,7 @@ func TestChartKeepsEveryDigitOfARelease(t *testing.T) {
 }
 
 func TestChartGivesACertificateToTheNamedGatewayAlone(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	out := newDesk(t, "helm").run(template + "--set gateway.nodes.a=100,gateway.nodes.b=101,gateway.tlsNodes[0]=b --show-only templates/gateway.yaml")
 	first, second, _ := strings.Cut(out, "name: bfsd-gateway-101\n")
 	for _, want := range []string{"--nfs=0.0.0.0:12049", "secretName: bfsd-gateway-101-tls", "BFSD_TLS_DIR, value: /etc/bfsd-tls", "mountPath: /etc/bfsd-tls"} {
@@ -86,7 +86,7 @@ func TestChartGivesACertificateToTheNamedGatewayAlone(t *testing.T) {
 }
 
 func TestValuesKeepTheDeploymentAndSetuidPrograms(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	out := newDesk(t, "helm").run(template + everything)
 	for text, want := range map[string]int{"kind: Deployment": 2, "type: Recreate": 2, "DaemonSet": 0, "nosuid": 0, "nodev": 0} {
 		if got := strings.Count(out, text); got != want {
@@ -96,7 +96,7 @@ func TestValuesKeepTheDeploymentAndSetuidPrograms(t *testing.T) {
 }
 
 func TestChartRefusesWrongValues(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	d := newDesk(t, "helm")
 	for values, reason := range map[string]string{
 		"replica.count=5":                         "count",
@@ -115,7 +115,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 }
 
 func TestChartAlertsOnAMissingPod(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	d := newDesk(t, "helm", "promtool")
 	_, rule, _ := strings.Cut(d.run(template+"--set monitoring.enabled=true"), "kind: PrometheusRule\n")
 	_, rule, _ = strings.Cut(rule, "\nspec:\n")

@@ -67,7 +67,7 @@ func getACL(w *world.World, c *rpc.Client, file nfs3.FH) {
 // ls -l reads a directory, and then asks for the access control list of each file. That must not
 // reach the replicas, even if the gateway has no lease, or cannot learn the directory in one call.
 func TestALongListingCostsNoCallForEachFile(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	const small, large = 100, fsop.ObserveMax / 350 // an entry with a long name takes more bytes
 	const idle = promise.Term * 6 / 5               // which ends the gateway's leases
 	world.Run(t, world.Options{Empty: true}, func(t *testing.T, w *world.World) {

@@ -145,7 +145,7 @@ func TestAnOutageDelaysAWriteBriefly(t *testing.T) {
 }
 
 func TestWritesGoOnSoonAfterCrashes(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	allBut := func(turn int) fault {
 		return func(_ *world.World, r []*world.Replica) {
 			for _, each := range r {

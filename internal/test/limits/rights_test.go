@@ -37,7 +37,7 @@ func (b *backend) guestMay(args fsstate.Args) bool {
 // Three gateways have the answer in their caches. One is in use, one has long been idle, and one
 // hears nothing of the change.
 func TestARightThatWasTakenAwayEndsAtOnceEverywhere(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	type scene struct {
 		*world.World
 		admin     *backend

@@ -188,7 +188,7 @@ func startLog(b *backend, rest time.Duration) (stop func()) {
 }
 
 func TestATreeThatNobodyChangesIsReadOnce(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	world.Run(t, withBackends(team+1), func(t *testing.T, w *world.World) {
 		all := startBackends(w, ms/4)
 		readers, writer := all[:team], all[team]
@@ -216,7 +216,7 @@ func TestATreeThatNobodyChangesIsReadOnce(t *testing.T) {
 // Simulated hours are dear, so only the third tier has a whole night. The second has a snapshot
 // each minute instead.
 func TestAnIdleGatewayKeepsItsCacheOverNight(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	hour, hours := tier.Stretch(time.Minute, time.Hour), tier.Stretch(2, 8)
 	world.Run(t, withBackends(2), func(t *testing.T, w *world.World) {
 		both, op := startBackends(w, ms/4), openOperator(w)

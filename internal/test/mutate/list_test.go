@@ -36,7 +36,7 @@ func TestDeliberateBugsStillApply(t *testing.T) {
 
 // One bug that does not compile stops make hours/mutations. A check of the types costs far less than a build.
 func TestDeliberateBugsStillCompile(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	bugs := listedBugs(t)
 	const format = `{{.ImportPath}}	{{.Export}}	{{join .GoFiles "\t"}}`
 	listing, err := exec.Command("go", "list", "-export", "-deps", "-f", format, "./cmd/bfsd", "./files").Output()

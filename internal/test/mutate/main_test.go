@@ -14,7 +14,7 @@ import (
 
 // The list in testdata has a bug for each verdict.
 func TestOnlyATestThatPassesWithoutABugCatchesIt(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	root := t.TempDir()
 	kit.Must(t, os.CopyFS(root, os.DirFS("testdata")))
 	kit.Must(t, os.WriteFile(filepath.Join(root, "go.mod"), []byte("module example\ngo 1.26\n"), 0o644))

@@ -46,7 +46,7 @@ type answer map[string]string
 
 // TestAnswers sends the same calls to three servers. It fails where bfsd differs from both others without a reason in judged.
 func TestAnswers(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	n := kerneltest.Network(t, missing)
 	servers := []*server{startBfsd(t), startKnfsd(t, n), startGanesha(t, n)}
 	t.Run("version 3", func(t *testing.T) { runSequences(t, servers, 0, judged, (*sequence).run) })

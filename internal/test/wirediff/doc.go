@@ -2,6 +2,6 @@
 // reply differs from both others, it is either wrong or listed with a reason in the table of judged differences.
 // The calls are those of version 3, and those that version 4.2 adds.
 //
-// The package has only a test. It runs in make test-long if both servers are installed (make bench-deps). Package conformance
+// The package has only a test. It runs in make check if both servers are installed (make bench-deps). Package conformance
 // covers the effects on a kernel client. Start with TestAnswers.
 package wirediff
