@@ -46,7 +46,7 @@ const (
 func TestSoak(t *testing.T) {
 	tier.Slow(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the limit on the heap includes garbage
-	seed, budget := tier.Seed(t, tier.Drawn(t)), cmp.Or(*soakTime, tier.Stretch(2*time.Second, time.Minute))
+	seed, budget := tier.Seed(t, tier.Drawn(t)), cmp.Or(*soakTime, tier.Stretch(tier.Daily(0, 2*time.Second), time.Minute))
 	g := &group{fs: fsstate.New(fsstate.Config{
 		Seed: fsstate.Seed{1}, Mode: 0o777, MaxBytes: 32 << 20, MaxInodes: 2000, Duplicates: 1000,
 		Exports: []fsstate.Export{{Path: "/"}, {Path: "/squashed", Squash: fsstate.SquashAll, AnonUID: 70}, {Path: "/readonly", ReadOnly: true}},
@@ -60,16 +60,15 @@ func TestSoak(t *testing.T) {
 	addr := nfstest.Serve(t, server)
 	s := &soak{t: t, addr: addr}
 	s.corpus, s.large = recordCalls(t, addr)
-	ctx, cancel := context.WithTimeout(t.Context(), budget)
-	defer cancel()
+	ctx, cancel := context.WithCancel(t.Context())
 	began := time.Now()
-	goesOn := func() bool { // a busy machine may answer nothing within the budget
-		return ctx.Err() == nil || (s.answered.Load() == 0 && time.Since(began) < kit.Patience)
-	}
-	var wg sync.WaitGroup
+	// The check has no budget of time, so that it makes the same connections on every machine.
+	least := tier.Pick[uint64](40, 250)
+	goesOn := func(done uint64) bool { return done < least || time.Since(began) < budget }
+	var workers, wg sync.WaitGroup
 	for w := range soakWorkers {
-		wg.Go(func() {
-			for i := uint64(0); goesOn() && !t.Failed(); i++ {
+		workers.Go(func() {
+			for i := uint64(0); goesOn(i) && !t.Failed(); i++ {
 				s.connection(seed, uint64(w)<<48|i)
 			}
 		})
@@ -78,6 +77,8 @@ func TestSoak(t *testing.T) {
 		wg.Go(func() { s.hog(ctx) })
 	}
 	wg.Go(func() { s.watch(ctx, g, server) })
+	workers.Wait()
+	cancel()
 	wg.Wait()
 	took := time.Since(began)
 	t.Logf("seed %d: %d calls on %d connections in %v: %.0f calls per second; %d replies", seed, s.calls.Load(), s.conns.Load(),

@@ -35,7 +35,8 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	var out, errs string
 	harness.Await(t, "a moment at which the disk is not too busy", func() bool {
 		code, out, errs = cliRun(t, "doctor", "--config", conf, "--id", "2", "--timeout", "1m")
-		return !strings.Contains(out, "Find out what else uses the disk")
+		onlyTheDisk := strings.Contains(out, "Find out what else uses the disk") && strings.Count(out, "wrong  ") == 1
+		return !onlyTheDisk
 	}, func() string { return out })
 	if code != exit.OK || strings.Contains(out, "wrong  ") || !strings.Contains(out, "0 wrong") || !strings.Contains(out, "4 of 4 replicas work") || !strings.Contains(out, "replica 2 runs on this machine") {
 		t.Errorf("exit code %d:\n%s%s", code, out, errs)

@@ -8,7 +8,6 @@ import (
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
@@ -79,18 +78,15 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 	m.sealKey("gateway-100")
 	add("laptop")
 	for _, member := range []string{"backup", "gateway", "operator"} {
-		var code int
-		var out, errs string
-		harness.Await(t, "the replacement to end", func() bool { // an operator gives the order for its own key only a second
-			code, out, errs = cliRun(t, "key", "replace", "--config", config, "--member", member, "--passphrase-file", pass)
-			return member != "operator" || !strings.Contains(errs, "run the same command again")
-		}, func() string { return errs })
-		if code != exit.OK {
-			t.Fatalf("replacing the key of %s: exit code %d:\n%s%s", member, code, out, errs)
-		}
-		if !strings.Contains(out, "--passphrase-file") {
-			t.Errorf("nobody learns how to use the new key of %s:\n%s", member, out)
-		}
+		t.Run(member, func(t *testing.T) {
+			if member == "operator" {
+				tier.Long(t) // the order for an operator's own key has one real second
+			}
+			code, out, errs := cliRun(t, "key", "replace", "--config", config, "--member", member, "--passphrase-file", pass)
+			if code != exit.OK || !strings.Contains(out, "--passphrase-file") {
+				t.Errorf("exit code %d, or nobody learns how to use the new key:\n%s%s", code, out, errs)
+			}
+		})
 	}
 	for member, sealed := range map[string]bool{"operator-102": true, "backup-101": true, "gateway-100": true, "gateway-103": false, "gateway-104": true} {
 		if got := clusterdir.Sealed(filepath.Join(m.admin, member, "key")); got != sealed {

@@ -18,7 +18,7 @@ others := hours/race-everywhere hours/race-libraries
 
 # What each part runs. A row with % holds in every tier that has no row of its own.
 
-first/libraries:       RUN = $(RARE_GC) $(GO_TEST) $(LIBRARIES)
+first/libraries:       RUN = $(RARE_GC) $(GO_TEST) $(NO_REUSE_IN_CI) $(LIBRARIES)
 first/commands:        RUN = $(RARE_GC) $(TEST) ./internal/test/e2e $(COMMANDS)
 %/libraries:           RUN = $(TEST) -p 2 $(LIBRARIES)
 %/commands:            RUN = $(TEST) $(COMMANDS)
@@ -43,14 +43,14 @@ hours/guide:           RUN = $(TEST) ./internal/test/deploy -run '$(GUIDE)'
 hours/conformance:     RUN = $(TEST) ./internal/test/conformance -skip '^TestPrograms$$'
 hours/programs:        RUN = $(TEST) ./internal/test/conformance -run '^TestPrograms$$'
 
-long/evicting:         RUN = $(SMALL) $(TEST) ./fsstate -run Random -args -evict
+long/evicting:         RUN = $(SHORT_AND_SLOW) $(TEST) ./fsstate -run Random -args -evict
 hours/evicting:        RUN = BFSD_TIER=long $(TEST) ./fsstate -args -evict
 
-long/race:             RUN = $(SMALL) $(RACE) $(RACED) -skip '$(SEQUENTIAL)'
-hours/race:            RUN = $(SMALL) $(RACE) $(RACED)
-long/race-commands:    RUN = $(SMALL) $(RACE) ./cmd/bfsd -run 'FirstDay|UpComesBack|MetricsAreAsDocumented'
-hours/race-commands:   RUN = $(SMALL) $(RACE) ./cmd/bfsd
-%/race-fsstate:        RUN = $(SMALL) $(RACE) ./fsstate -run SnapshotsAnswer
+long/race:             RUN = $(SHORT_AND_SLOW) $(RACE) $(RACED) -skip '$(SEQUENTIAL)'
+hours/race:            RUN = $(SHORT_AND_SLOW) $(RACE) $(RACED)
+long/race-commands:    RUN = $(SHORT_AND_SLOW) $(RACE) ./cmd/bfsd -run 'FirstDay|UpComesBack|MetricsAreAsDocumented'
+hours/race-commands:   RUN = $(SHORT_AND_SLOW) $(RACE) ./cmd/bfsd
+%/race-fsstate:        RUN = $(SHORT_AND_SLOW) CGO_ENABLED=1 $(TEST) -race -pgo=off ./fsstate -run SnapshotsAnswer
 %/race-e2e:            RUN = BFSD_TIER=long BFSD_RACE=1 $(TEST) ./internal/test/e2e -run 'SentAgainToAnotherReplica|OwnNamesAreLoopback'
 hours/race-everywhere: RUN = BFSD_TIER=long BFSD_RACE=1 CGO_ENABLED=1 $(TEST) -race -pgo=off ./cmd/bfsd ./internal/test/e2e ./bench/...
 hours/race-libraries:  RUN = BFSD_TIER=long $(RACE) $(RACED)
@@ -70,11 +70,12 @@ hours/fuzz:            RUN = BFSD_TIER= .ci/fuzz $(FUZZTIME)
 GO_TEST = go run ./internal/test/suite -timeout $(TIMEOUT)
 # Go does not know what the programs that a test starts depend on, so it must not reuse results.
 TEST = $(GO_TEST) -count=1 -p 1
+NO_REUSE_IN_CI := $(if $(CI),-count=1)
 # The race detector needs a compilation of its own, which the profile would only make slower. With several threads, the timers of
 # simulated time crash it (go.dev/issue/78156). It finds races with one, too.
 RACE = CGO_ENABLED=1 $(TEST) -race -pgo=off -cpu 1
 # Where a test is several times slower than usual, the short and the slow tests run, at the sizes of the first tier.
-SMALL := BFSD_TIER= BFSD_SLOW=1
+SHORT_AND_SLOW := BFSD_TIER= BFSD_SLOW=1
 # Most short tests have small heaps, which Go would collect all the time. Those of the later tiers can take gigabytes.
 RARE_GC := GOGC=400
 # The race detector would wait a second at the end of each process, in case another thread is about to report. The tests end hundreds.
@@ -130,6 +131,7 @@ $(PARTS): export BFSD_TEST_RUN = $(shell date +%s)
 $(first): export BFSD_TIER =
 $(PARTS): export BFSD_COMMIT_SEED = $(SEED)
 $(PARTS): export RAPID_SEED = $(SEED)
+# For the targets that are no parts, such as quick.
 export RAPID_SEED ?= 1
 
 TIMEOUT = 90m
@@ -139,7 +141,8 @@ $(first): build mount-deps
 	@$(RUN)
 
 $(check) $(long): build long-deps
-	@$(RUN) && echo "$@ passed in $$SECONDS s, with the seed $(SEED)"
+	@echo "$@ starts with SEED=$(SEED)"
+	@$(RUN) && echo "$@ passed in $$SECONDS s"
 
 # The third tier notes in this directory which parts the tree has passed.
 PASSED = bin/tiers/passed/$(shell GOFLAGS='$(subst ',,$(GOFLAGS))' .ci/tree $(BRIEF),$(BFSD_SIZE),$(BFSD_SEED),$(FUZZTIME))
@@ -149,7 +152,8 @@ unpassed = $(filter-out $(addprefix hours/,$(notdir $(wildcard $(PASSED)/*) $(WI
 $(hours) $(others): export BFSD_REQUIRE_ALL = 1
 $(hours) $(others): export BFSD_REQUIRE_KERNEL_CLIENT = 1
 $(hours) $(others): build long-deps
-	@note=$(PASSED)/$(@F) && mkdir -p $${note%/*} && rm -f $$note && $(RUN) && echo "$@ passed in $$SECONDS s, with the seed $(SEED)" | tee $$note
+	@echo "$@ starts with SEED=$(SEED)"
+	@note=$(PASSED)/$(@F) && mkdir -p $${note%/*} && rm -f $$note && $(RUN) && echo "$@ passed in $$SECONDS s" | tee $$note
 
 # Three parts run at a time, so that tests which wait leave the cores to others. A failure in one does not keep the others from running.
 RUN_PARTS = $(MAKE) --no-print-directory --keep-going -j3 build

@@ -31,7 +31,7 @@ var (
 //   - a lock without a living holder is granted within the time that docs/locks.md gives.
 func TestRandomLockHistories(t *testing.T) {
 	tier.Slow(t)
-	histories := max(*historiesFlag, tier.Stretch[uint64](100, 500))
+	histories := max(*historiesFlag, tier.Pick[uint64](100, 500))
 	counts := map[string]int{}
 	for seed := *historyFlag; seed < *historyFlag+histories && !t.Failed(); seed++ {
 		synctest.Test(t, func(t *testing.T) {

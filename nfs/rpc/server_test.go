@@ -68,7 +68,7 @@ func simulatedAndReal(t *testing.T, limits Limits, test func(*testing.T, *testSe
 	t.Helper()
 	t.Run("simulated", func(t *testing.T) { simulateServer(t, limits, test) })
 	t.Run("real", func(t *testing.T) {
-		tier.Long(t)
+		tier.Timed(t)
 		test(t, startServer(t, limits))
 	})
 }

@@ -89,7 +89,7 @@ func TestLinksAreRenewedWithoutLoss(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) { newGroup(t, 1, "gateway").simulate(t, test) })
 		t.Run(name+" on real sockets", func(t *testing.T) {
-			tier.Long(t) // a busy machine may need more than retiredFor to empty a link
+			tier.Timed(t) // a busy machine may need more than retiredFor to empty a link
 			test(t, newGroup(t, 1, "gateway"))
 		})
 	}

@@ -82,7 +82,7 @@ func TestTwoStoppedReplicasAreBlamedAlone(t *testing.T) {
 }
 
 func TestAFrozenProcessIsNoClosedPort(t *testing.T) {
-	tier.Long(t) // the other replicas must answer within a real second
+	tier.Timed(t) // the other replicas must answer within a real second
 	p := newPatient(t)
 	p.x.Timeout = time.Second
 	p.x.cluster.Replicas[2].Status = p.x.cluster.Replicas[2].Peer // only the kernel accepts there
@@ -230,7 +230,7 @@ func (p *patient) useNames(lookup func() error) {
 }
 
 func TestASlowLookupIsNamedAndHidesNoReplica(t *testing.T) {
-	tier.Long(t) // the replicas must answer within a real second
+	tier.Timed(t) // the replicas must answer within a real second
 	p := newPatient(t)
 	p.x.Timeout = time.Second
 	p.useNames(func() error {

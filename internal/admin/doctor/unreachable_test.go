@@ -15,7 +15,7 @@ import (
 
 // A command says at once if nobody can answer it, but not if some replica may.
 func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
-	tier.Long(t) // its one look must end within a real second
+	tier.Timed(t) // its one look must end within a real second
 	cluster := &config.Cluster{}
 	for range 4 {
 		l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -40,7 +40,7 @@ func TestOnlyAClusterThatNobodyReachesIsCalledStopped(t *testing.T) {
 }
 
 func TestASlowLookUpHidesNoStoppedCluster(t *testing.T) {
-	tier.Long(t) // its one look must end within a real second
+	tier.Timed(t) // its one look must end within a real second
 	resolvetest.Slow(t, startGrace+startGrace/10)
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	kit.Must(t, err)

@@ -55,7 +55,7 @@ func (l slowLink) Read([]byte) (int, error) {
 }
 
 func TestACopyEndsOnlyWithoutProgress(t *testing.T) {
-	tier.Long(t) // the copy must never stall for two real seconds
+	tier.Timed(t) // the copy must never stall for two real seconds
 	localSSH(t, "")
 	_, err := ssh(t.Context(), "a", 50*time.Millisecond, strings.NewReader(strings.Repeat("x", 4<<20)), "sleep", "60")
 	if err == nil || !strings.Contains(err.Error(), "no answer in time") {

@@ -69,7 +69,9 @@ func TestEachTierHasThePartsOfTheOneBefore(t *testing.T) {
 
 func TestOnlyTheLaterTiersDrawTheirSeed(t *testing.T) {
 	tree := emptyTree(t)
-	seeds := func(args ...string) []string { return wordsOfParts(t, tree, "$$BFSD_COMMIT_SEED $$RAPID_SEED", args...) }
+	seeds := func(args ...string) []string {
+		return wordsOfParts(t, tree, "$$BFSD_COMMIT_SEED $$RAPID_SEED", args...)
+	}
 	for args, want := range map[string]string{"test": "1", "check": "1", "check SEED=7": "1", "test-long SEED=7": "7", "test-long BFSD_COMMIT_SEED=7": "7"} {
 		if got := seeds(strings.Fields(args)...); !slices.Equal(got, []string{want}) {
 			t.Errorf("make %s has the seeds %q, want %s", args, got, want)

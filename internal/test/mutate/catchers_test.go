@@ -38,8 +38,8 @@ func waitsForALaterTier(test *ast.FuncDecl) bool {
 		if !ok {
 			continue
 		}
-		call := types.ExprString(s.X)
-		if call == "tier.Long(t)" || call == "tier.Hours(t)" {
+		switch types.ExprString(s.X) {
+		case "tier.Timed(t)", "tier.Long(t)", "tier.Hours(t)":
 			return true
 		}
 	}

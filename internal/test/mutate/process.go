@@ -76,9 +76,6 @@ func (h *hunter) command(ctx context.Context, c check, b *bug, selection ...stri
 	if c.isSeed() {
 		pkg, args = "", []string{"sim", "--service=kv", fmt.Sprint("--siege=", c.where == "siege")}
 	}
-	if c.what == lockModel { // some bugs need the size of the third tier
-		args = append(args, "-histories=500")
-	}
 	p, err := h.build(ctx, pkg, b)
 	if err != nil {
 		return nil, err

@@ -23,10 +23,18 @@ func (d *display) add(e event) {
 	case e.Action == "output":
 		d.pending[e.Package] = append(d.pending[e.Package], e)
 	case e.Action == "pass", e.Action == "skip":
-		d.pending[e.Package] = slices.DeleteFunc(d.pending[e.Package], func(line event) bool { return line.Test == e.Test })
-	case e.Action == "fail" && e.Test == "":
+		d.forget(e)
+	case e.Action == "fail": // at once, because the run may be stopped before its end
 		for _, line := range d.pending[e.Package] {
-			fmt.Fprint(d.out, line.Output)
+			if line.Test == e.Test || e.Test == "" {
+				fmt.Fprint(d.out, line.Output)
+			}
 		}
+		d.forget(e)
 	}
+}
+
+// forget drops the output of a test that has ended.
+func (d *display) forget(end event) {
+	d.pending[end.Package] = slices.DeleteFunc(d.pending[end.Package], func(line event) bool { return line.Test == end.Test })
 }

@@ -19,7 +19,7 @@ func TestOnlyResultsAndFailuresAreShown(t *testing.T) {
 {"Action":"fail","Package":"a"}`
 	var out strings.Builder
 	err := newResults(&out).read(strings.NewReader(events))
-	want := "undefined: x\nok  \tb\nwrong\npanic: test timed out\nFAIL\ta\n"
+	want := "undefined: x\nwrong\nok  \tb\npanic: test timed out\nFAIL\ta\n"
 	if err != nil || out.String() != want {
 		t.Errorf("shown: %q, %v; want %q", out.String(), err, want)
 	}

@@ -60,6 +60,15 @@ func Long(t testing.TB) {
 	}
 }
 
+// Timed is Long for a test that would be Slow, but has a limit on real time. Like a slow test, it
+// also runs with the race detector.
+func Timed(t testing.TB) {
+	t.Helper()
+	if os.Getenv(withSlow) == "" {
+		Long(t)
+	}
+}
+
 // Hours leaves a test or a subtest to make test-hours.
 func Hours(t testing.TB) {
 	t.Helper()

@@ -14,7 +14,7 @@ import (
 
 // With each name's look-up longer than the timeout, a command must still find the current replicas.
 func TestALookUpTakesNoTimeFromARefresh(t *testing.T) {
-	tier.Long(t) // the refresh must end within a real second
+	tier.Timed(t) // the refresh must end within a real second
 	const timeout = time.Second
 	resolvetest.Slow(t, timeout+timeout/10)
 	h := moved(t, 1)
