@@ -37,6 +37,7 @@ func (f *frontEnd) send(kind Kind, op []byte) (r Result, late bool) {
 	a, result := CutAnswer(f.fs.Execute(op, f.now))
 	if a == nil {
 		f.Fatal("no answer")
+		return nil, false // staticcheck cannot see through the embedded interface that Fatal never returns
 	}
 	f.Seen = max(f.Seen, a.Position)
 	r, err := DecodeResult(kind, result)

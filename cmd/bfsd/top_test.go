@@ -70,7 +70,7 @@ func TestTopNeedsThreeOfFourReplicas(t *testing.T) {
 		return cliRun(t, "top", "--json", "--timeout", "1m", "--config", countingCluster(t, kinds))
 	}
 	for absent, reason := range map[string]string{"dead": "EOF", "old": "it needs an upgrade", "foreign": "another replica"} {
-		_, out, errs := top("lying good good " + absent) //nolint:dupword // one word for each replica
+		_, out, errs := top("lying good good " + absent)
 		var got statuspage.Top
 		err := json.Unmarshal([]byte(out), &got)
 		if err != nil || !slices.Equal(got.Rows, busyRows) || len(got.Missing) != 1 {
