@@ -37,6 +37,59 @@ func TestLinksInPagesLeadSomewhere(t *testing.T) {
 	checkLinks(t, pages(t))
 }
 
+// The manual's index leads to every page.
+func TestTheIndexListsEveryPage(t *testing.T) {
+	index := kit.Read(t, repoDir+"docs/README.md")
+	paths, err := filepath.Glob(repoDir + "docs/*.md")
+	kit.Must(t, err)
+	for _, path := range paths {
+		name := filepath.Base(path)
+		if name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", name)
+		}
+	}
+}
+
+// releasedReferences has the pages that the programs, alerts and other shipped files of earlier
+// releases name, each with the headings that they name in it. Add to it, and remove nothing.
+var releasedReferences = map[string][]string{
+	"backup.md":        {"import"},
+	"configuration.md": nil,
+	"deploy.md":        nil,
+	"durability.md":    nil,
+	"exports.md":       nil,
+	"go.md":            nil,
+	"guide.md":         {"ports"},
+	"kubernetes.md":    nil,
+	"limits.md":        nil,
+	"locks.md":         nil,
+	"metrics.md":       nil,
+	"mirror.md":        nil,
+	"monitoring.md":    nil,
+	"moving.md":        nil,
+	"quotas.md":        nil,
+	"recovery.md": {
+		"a-disk-hangs", "a-disk-is-damaged", "a-disk-is-full", "everything-is-lost",
+		"replicas-are-down", "the-file-system-is-full", "the-mount-hangs", "the-operators-key-is-lost",
+		"too-few-replicas-can-come-back", "too-many-stores-were-set-aside",
+	},
+	"snapshots.md": nil,
+	"tls.md":       {"revoke-a-machine"},
+	"upgrading.md": nil,
+}
+
+// An administrator who runs an earlier release may follow its advice into today's manual.
+func TestAdviceOfEarlierReleasesLeadsSomewhere(t *testing.T) {
+	for page, headings := range releasedReferences {
+		have := anchors(kit.Read(t, repoDir+"docs/"+page))
+		for _, heading := range headings {
+			if !have[heading] {
+				t.Errorf("an earlier release names docs/%s#%s, which has no such heading", page, heading)
+			}
+		}
+	}
+}
+
 func checkLinks(t *testing.T, pages []string) {
 	t.Helper()
 	links := 0
