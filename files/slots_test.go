@@ -16,18 +16,18 @@ import (
 	"bfsd/internal/test/world"
 )
 
-// lowerSlots restarts the replicas. All clients keep the file with 64 slots.
-func lowerSlots(w *world.World, slots int) {
-	lowered := *w.Cluster
-	lowered.Tunables.ClientSlots = slots
-	for _, r := range w.Replicas {
+// restartWithSlots restarts some replicas together. All clients keep the file with 64 slots.
+func restartWithSlots(w *world.World, replicas []*world.Replica, slots int) {
+	edited := *w.Cluster
+	edited.Tunables.ClientSlots = slots
+	for _, r := range replicas {
 		w.Must(r.Stop())
-		r.File = &lowered
+		r.File = &edited
 	}
-	for _, r := range w.Replicas {
+	for _, r := range replicas {
 		r.Launch()
 	}
-	for _, r := range w.Replicas {
+	for _, r := range replicas {
 		w.Until("the replica has started", r.Started)
 	}
 }
@@ -45,6 +45,7 @@ func crowd(t *testing.T, call func(name string) error) {
 	calls.Wait()
 }
 
+// Clients with the earlier file go on, whether they ran before or start afterwards.
 func TestManyCallsShareFewerSlots(t *testing.T) {
 	tier.Slow(t)
 	for _, slots := range []int{1, 32} {
@@ -53,21 +54,46 @@ func TestManyCallsShareFewerSlots(t *testing.T) {
 				ctx := kit.Within(t, time.Minute)
 				running := open(w, options(w, "one")).Billy(ctx, User{})
 				crowd(t, func(name string) error { return util.WriteFile(running, name, []byte(name), 0o666) })
-				lowerSlots(w, slots)
+				restartWithSlots(w, w.Replicas, slots)
 				mount, root := w.Gateways[0].Mount()
 				crowd(t, func(name string) error { return second(mount.WriteFile(ctx, root, "nfs"+name, nil, 0o666)) })
 				crowd(t, func(name string) error { return running.Rename(name, "moved"+name) })
 				w.Replicas[3].Kill()
 				started := open(w, options(w, "two")).Billy(ctx, User{})
 				crowd(t, func(name string) error { return started.Remove("moved" + name) })
-				w.Gateways[0].AwaitLog("fewer client_slots")
 			})
 		})
 	}
 }
 
-// The changes are in flight while the replicas restart, so some have an unknown result.
-func TestChangesInLostSlotsLeaveTheCacheInUse(t *testing.T) {
+// The gateway has learned the number of slots, but nobody has changed a file yet.
+func TestAnIdleGatewayKeepsItsSlots(t *testing.T) {
+	simulate(t, nil, func(t *testing.T, w *world.World) {
+		mount, root := w.Gateways[0].Mount()
+		w.AwaitCheckpoint()
+		restartWithSlots(w, w.Replicas, 2)
+		must(mount.WriteFile(w.Context(), root, "first", nil, 0o666))
+	})
+}
+
+// The replicas have never had as many slots as the gateway's file.
+func TestAGatewayWithMoreSlotsUsesThoseOfTheReplicas(t *testing.T) {
+	simulate(t, nil, func(t *testing.T, w *world.World) {
+		raised, gateway := *w.Cluster, w.Gateways[0]
+		raised.Tunables.ClientSlots = 200
+		w.Must(gateway.Stop())
+		gateway.File = &raised
+		w.Replicas[3].Kill()
+		w.Must(gateway.Start())
+		mount, root := gateway.Mount()
+		ctx := w.Context()
+		crowd(t, func(name string) error { return second(mount.WriteFile(ctx, root, name, nil, 0o666)) })
+		gateway.AwaitLog("fewer client_slots")
+	})
+}
+
+// The changes are in flight while the replicas restart. They stay in their slots.
+func TestChangesInFlightSurviveLoweringTheSlots(t *testing.T) {
 	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		ctx := kit.Within(t, 2*time.Minute)
@@ -85,9 +111,9 @@ func TestChangesInLostSlotsLeaveTheCacheInUse(t *testing.T) {
 				}
 			})
 		}
-		lowerSlots(w, 8)
+		restartWithSlots(w, w.Replicas, 8)
 		calls.Wait()
-		if slots := c.Stats().Slots; slots != 8 {
+		if slots := c.Stats().Slots; slots != 64 {
 			t.Errorf("the client has %d slots", slots)
 		}
 		w.Until("the cache answers", func() bool {

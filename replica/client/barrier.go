@@ -46,6 +46,9 @@ func (c *Client) abandon(s *slot) {
 // it. From then on a failed change is followed by such a request at once, and a barrier only waits
 // for those. They go on after ctx has ended.
 func (c *Client) Barrier(ctx context.Context) error {
+	if err := c.learnNumber(ctx); err != nil {
+		return fmt.Errorf("ending abandoned changes: %w", err)
+	}
 	c.mu.Lock()
 	pending := slices.Collect(maps.Values(c.abandoned.slots))
 	c.abandoned.wanted = true
@@ -94,17 +97,12 @@ func (c *Client) passToken() bool {
 
 // clearSlot clears a slot and releases it. It ends with the client at the latest.
 func (c *Client) clearSlot(s *slot) {
-	err := c.learnNumber(context.Background())
-	if err == nil {
-		err = c.orderNothing(context.Background(), s)
-	}
+	err := c.orderNothing(context.Background(), s)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	a := &c.abandoned
 	a.running--
-	if !s.unserved.Load() {
-		a.finish(s, err)
-	}
+	a.finish(s, err)
 	c.releaseLocked(s)
 }
 
@@ -127,7 +125,7 @@ func (a *abandoned) finish(s *slot, err error) {
 func (c *Client) orderNothing(ctx context.Context, s *slot) error {
 	for {
 		a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c.members.Load(), slot: s}
-		if _, err := a.run(ctx); s.unserved.Load() || !errors.Is(err, ErrOvertaken) {
+		if _, err := a.run(ctx); !errors.Is(err, ErrOvertaken) {
 			return err
 		}
 	}

@@ -48,7 +48,7 @@
 // calls (membership.go). One made by Dial learns of that by itself (dialer.go).
 //
 // Client.Barrier ends changes that were given up (barrier.go). A client with more slots than the
-// replicas finds that out, and uses fewer (unserved.go).
+// replicas is told their number, and uses no more (slotlimit.go).
 //
 // Start reading at Client.Call (client.go). call.go is the life of one call: its plan says what the
 // call does about whatever it lacks.

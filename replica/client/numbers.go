@@ -17,23 +17,29 @@ import (
 // report it or a higher one, so that f liars cannot exhaust the numbers, and if 2f+1 replies report it or a lower one,
 // because these include a correct replica of the 2f+1 that answered the last call.
 
-// learnNumber makes sure that the client's numbers are above those of its previous runs. It uses the first slot,
-// whose owner sends nothing before that: the replicas may not serve the caller's.
+// learnNumber makes sure that the client's numbers are above those of its previous runs, and that it uses only
+// slots that the replicas serve. Every call and barrier passes here before it takes a slot.
 func (c *Client) learnNumber(ctx context.Context) error {
 	if c.begun.Load() || c.cfg.NoReadOnly { // the question would be ordered, perhaps under an old number
 		return nil
 	}
-	if err := c.await(ctx, c.beginning); err != nil {
+	if err := c.wait(ctx, c.beginning); err != nil {
 		return err
 	}
 	defer func() { c.beginning <- struct{}{} }()
 	if c.begun.Load() { // the previous call has just finished it
 		return nil
 	}
-	s := c.slots[int(c.cfg.FirstSlot)%len(c.slots)]
+	s, err := c.acquire(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer c.release(s)
+	var asked *membership
 	last, err := uint64(0), errEpochOver
 	for errors.Is(err, errEpochOver) {
-		last, err = c.members.Load().askNumber(ctx, s)
+		asked = c.members.Load()
+		last, err = asked.askNumber(ctx, s)
 	}
 	if err != nil {
 		return err
@@ -46,6 +52,7 @@ func (c *Client) learnNumber(ctx context.Context) error {
 			return err
 		}
 	}
+	c.limitSlots(asked.slotsServed())
 	c.begun.Store(true)
 	return nil
 }

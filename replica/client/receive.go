@@ -21,6 +21,10 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.hearReading(m)
 		return
 	}
+	if m, ok := v.Message().(*wire.Slots); ok {
+		c.hearSlots(m)
+		return
+	}
 	if m, ok := v.Message().(*wire.FetchRequest); ok {
 		c.hearFetch(m)
 		return
@@ -38,7 +42,6 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 	if r.Recall != 0 || r.Recalls != 0 {
 		c.hearOfLease(r)
 	}
-	c.hearControl(r)
 	c.count(c.slots[r.Slot], r)
 }
 
@@ -50,7 +53,6 @@ func (c *membership) count(s *slot, r *wire.Reply) {
 		c.counters.count(&c.counters.LateReplies)
 		return
 	}
-	s.probes[r.Replica].served = true
 	if r.Number > s.number {
 		c.later(s, r)
 		return

@@ -1,9 +1,7 @@
 package client
 
 import (
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"bfsd/internal/core/lease"
@@ -28,9 +26,6 @@ type slot struct {
 	votes   votes
 	offer   offer
 	watch   *lease.Watch // of this call
-
-	probes   []slotProbe // by replica
-	unserved atomic.Bool // the replicas ignore this slot; only the owner sets it
 
 	decisions []decision // the newest last: later calls may end before the last reply to a call
 
@@ -69,7 +64,6 @@ func (s *slot) enter(in *membership) {
 	s.votes.init(in.cfg.N)
 	s.votes.reset(s.votes.isRead)
 	s.decisions = nil
-	s.probes = slices.Repeat([]slotProbe{{relinked: true}}, in.cfg.N)
 }
 
 // repeat moves the open call to another epoch. It returns false if the call has its result.
@@ -98,9 +92,6 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 	}
 	s.open, s.overtaken, s.watch = true, false, in.expect()
 	clear(s.later)
-	for i := range s.probes {
-		s.probes[i].relinked = false
-	}
 	s.replier, s.asked, s.offer = replier, 0, offer{}
 	s.votes.reset(readOnly)
 	select {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )
 
@@ -81,8 +82,9 @@ func TestACanceledCallGivesItsSlotToTheNext(t *testing.T) {
 func TestWaitersAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		g.lose = func(wire.ReplicaID, *wire.Request) bool { return true }
 		c := g.connect(func(c *Config) { c.Slots = 2 })
+		kit.Must(t, c.learnNumber(t.Context()))
+		g.change(func() { g.lose = func(wire.ReplicaID, *wire.Request) bool { return true } })
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		for range 5 {

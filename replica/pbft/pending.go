@@ -129,7 +129,7 @@ func (t *clientTable) givesWay(newest *clientSlot) (oldest *clientSlot) {
 	}
 	for row, a := range t.accounts {
 		for i := 0; a.waiting > 0 && share(a) == most && i < t.slots; i++ {
-			if cs := &t.rows[row][i]; cs.size > 0 && (oldest == nil || cs.arrival < oldest.arrival) {
+			if cs := t.rows[row][i]; cs.size > 0 && (oldest == nil || cs.arrival < oldest.arrival) {
 				oldest = cs
 			}
 		}

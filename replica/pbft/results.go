@@ -84,7 +84,7 @@ func (c *Core) resendReply(cs *clientSlot, number uint64, repeated, replier bool
 
 // reply answers a client: the designated replier sends the result, the others its digest (TOCS §5, digest replies).
 func (c *Core) reply(cs *clientSlot, number uint64, seq wire.Seq, result wire.Result, full bool, out *Effects) {
-	if !c.clients.serves(cs.slot) { // a reply would make the client keep using the slot
+	if !c.clients.serves(cs.slot) { // a reply would make a client of release 0.9 keep using the slot
 		return
 	}
 	r := c.newReply(cs, number, seq, result.Digest)

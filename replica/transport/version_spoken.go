@@ -1,4 +1,4 @@
-//go:build !bfsd_protocol_9
+//go:build !bfsd_protocol_next
 
 package transport
 
@@ -12,7 +12,8 @@ package transport
 //	6  replicas send READING to clients, and these send RETRY; replicas send each other REMIND
 //	7  clients send RENEW, and replicas send LEASE and say in a REPLY what they watch
 //	8  replicas send TRIM, and clients UNWATCH
+//	9  replicas send SLOTS to clients
 const (
 	oldest = 2
-	newest = 8
+	newest = 9
 )

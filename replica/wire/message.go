@@ -45,6 +45,7 @@ const (
 	KindLease        Kind = 33
 	KindTrim         Kind = 34
 	KindUnwatch      Kind = 35
+	KindSlots        Kind = 36
 )
 
 // kinds has the name and the decoder of each kind.
@@ -87,6 +88,7 @@ var kinds = [256]struct {
 	KindLease:        {"LEASE", listing(MaxRecalls, plain[Lease](6))},
 	KindTrim:         {"TRIM", plain[Trim](6)},
 	KindUnwatch:      {"UNWATCH", listing(MaxUnwatched, plain[Unwatch](5))},
+	KindSlots:        {"SLOTS", plain[Slots](2)},
 }
 
 // String returns the message's name as the papers write it.

@@ -49,6 +49,8 @@ func Since(k Kind) int {
 		return 7
 	case KindTrim, KindUnwatch:
 		return 8
+	case KindSlots:
+		return 9
 	default:
 		return 0
 	}

@@ -95,8 +95,12 @@ var refusals = map[string]struct {
 		w.dir.notes = []byte("{}")
 		w.says("desk", "config-time", "9999999999")
 	}},
-	"permanent":     {"cannot change", Options{}, editing(func(c *config.Cluster) { c.Seed[0]++ })},
-	"interval":      {"must divide", Options{Pause: true}, editing(func(c *config.Cluster) { c.Tunables.CheckpointInterval++ })},
+	"permanent": {"cannot change", Options{}, editing(func(c *config.Cluster) { c.Seed[0]++ })},
+	"interval":  {"must divide", Options{Pause: true}, editing(func(c *config.Cluster) { c.Tunables.CheckpointInterval++ })},
+	"fewer-slots": {"lower it afterwards", Options{Pause: true}, func(w *model) {
+		w.level = 7
+		w.edit(func(c *config.Cluster) { c.Tunables.ClientSlots-- })
+	}},
 	"some-replicas": {"deploy all replicas", only("replica-0"), editing(editShared)},
 	"memory": {"all files are lost", Options{Pause: true}, func(w *model) {
 		w.editEverywhere(func(c *config.Cluster) { c.Durability = config.Memory })

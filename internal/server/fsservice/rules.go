@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
 	"bfsd/replica"
 )
 
@@ -78,6 +79,15 @@ func (*Service) ChoiceRules(choice []byte) uint32 {
 	_, raise, _ := parseChoice(choice)
 	return uint32(raise)
 }
+
+// SkipsSlots implements optional.SlotRuler. A raise counts from its own batch on, so the answer is
+// the same before and after that executes.
+func (s *Service) SkipsSlots(choice []byte) bool {
+	return fsop.Rules(max(s.Rules(), s.ChoiceRules(choice))) < fsop.RulesAnySlot
+}
+
+// FixedSlots implements optional.SlotRuler.
+func (s *Service) FixedSlots() bool { return fsop.Rules(s.Rules()) < fsop.RulesSlotsStay }
 
 // rulesError tells the node that a state's rules are the reason why it cannot be used.
 func rulesError(err error) error {

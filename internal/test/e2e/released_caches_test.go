@@ -16,7 +16,7 @@ import (
 func TestReleasedGatewaysKeepCachingBelowAnExport(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	for _, commit := range []string{lastRelease, release08} { // the last release has today's level
+	for _, commit := range []string{lastRelease, release08} {
 		t.Run(commit, func(t *testing.T) { gatewaysKeepCaching(t, commit) })
 	}
 	for _, commit := range []string{release06, releases.Commit("0.7")} {

@@ -22,8 +22,8 @@ func TestRollingUpgrade(t *testing.T) {
 	rollingUpgradeFrom(t, lastRelease)
 }
 
-// The same from a release with a lower feature level, which rises under load after the last replica.
-func TestRollingUpgradeToANewFeatureLevel(t *testing.T) {
+// The same from release 0.8, whose users are told to skip 0.9.
+func TestRollingUpgradeSkipsARelease(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	rollingUpgradeFrom(t, release08)
@@ -34,8 +34,8 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	old := testbin.Commit(t, commit)
 	u.program = old
 	next := testbin.Build(t, testbin.Variant{Release: "v2.0-next"})
-	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_9"})
-	for program, want := range map[string]string{old: "protocol versions 2 to 8\n", next: "bfsd v2.0-next", foreign: "protocol version 9\n"} {
+	foreign := testbin.Build(t, testbin.Variant{Release: "v3.0-foreign", Tag: "bfsd_protocol_next"})
+	for program, want := range map[string]string{old: "protocol versions 2 to 8\n", next: "bfsd v2.0-next", foreign: "protocol version 10\n"} {
 		if out, err := exec.CommandContext(t.Context(), program, "--version").CombinedOutput(); err != nil || !strings.Contains(string(out), want) {
 			t.Fatalf("bfsd --version says %s (%v), want %q in it", out, err, want)
 		}
@@ -86,8 +86,8 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	// A release that speaks only a newer version gets no link.
 	u.restartAs(foreign, 3)
 	for side, want := range map[*harness.Server]string{
-		u.running[3]: "this bfsd speaks version 9, the peer another",
-		u.running[2]: `peer_speaks=9 this_bfsd_speaks="versions 2 to 8"`,
+		u.running[3]: "this bfsd speaks version 10, the peer another",
+		u.running[2]: `peer_speaks=10 this_bfsd_speaks="versions 2 to 9"`,
 	} {
 		harness.Await(t, "the log to say "+want, func() bool { return strings.Contains(side.Output.String(), want) }, side.Output.String)
 	}

@@ -1,9 +1,9 @@
-//go:build bfsd_protocol_9
+//go:build bfsd_protocol_next
 
 package transport
 
 // Only for the test of a rolling upgrade: a release that no longer speaks its predecessor's version.
 const (
-	oldest = 9
-	newest = 9
+	oldest = 10
+	newest = 10
 )

@@ -1,0 +1,56 @@
+package client
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"bfsd/internal/test/kit"
+	"bfsd/replica/auth/authtest"
+	"bfsd/replica/wire"
+)
+
+func TestAClientUsesTheSlotsThatTheReplicasName(t *testing.T) {
+	const own = 16
+	for name, c := range map[string]struct {
+		told []uint32 // by replica; 0: nothing
+		want int
+	}{
+		"fewer":                       {[]uint32{4, 4, 4, 4}, 4},
+		"more":                        {[]uint32{64, 64, 64, 64}, own},
+		"an earlier release":          {[]uint32{0, 0, 0, 0}, own},
+		"a liar names few":            {[]uint32{1, 64, 64, 0}, own},
+		"a liar names fewer still":    {[]uint32{1, 4, 4, 0}, 4},
+		"a liar names many, one down": {[]uint32{1<<32 - 1, 4, 4, 0}, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 4)
+				g.lose = func(_ wire.ReplicaID, r *wire.Request) bool {
+					if int(r.Slot) >= c.want {
+						t.Errorf("a request in slot %d", r.Slot)
+					}
+					return false
+				}
+				client := g.connect(func(cfg *Config) { cfg.Slots = own })
+				for id, count := range c.told {
+					from := wire.ReplicaID(id)
+					client.Receive(authtest.Replica(from), wire.Encode(&wire.Slots{Replica: from, Count: count}))
+				}
+				var calls sync.WaitGroup
+				for range 2 * own {
+					calls.Go(func() {
+						if _, err := client.Invoke(t.Context(), []byte("change"), false); err != nil {
+							t.Error(err)
+						}
+					})
+				}
+				kit.Must(t, client.Barrier(t.Context()))
+				calls.Wait()
+				if s := client.Stats(); s.Slots != c.want || s.InFlight != 0 {
+					t.Errorf("the client has %d slots, and %d in use; want %d and none", s.Slots, s.InFlight, c.want)
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,34 @@
+package pbft
+
+import "bfsd/replica/wire"
+
+// Config.Slots comes from this replica's own file. So it decides which new requests the replica takes
+// and votes for, but not what an ordered request does.
+//
+// A client cannot move a change to another slot, because its first copy might still execute. So a slot
+// must stay in service once a client may have used it: the replica serves at least the slots up to
+// the highest one in the state's reply table. That number is replicated, and only grows.
+
+// slotsMax bounds that number, like the largest client_slots. The table has a row of this length for
+// each client, and a state of release 0.9 can have any slot that a faulty primary has proposed.
+const slotsMax = 4096
+
+// Slots returns how many slots of each client take new requests.
+func (c *Core) Slots() int { return c.clients.slots }
+
+// skips reports whether an ordered request is left out of its batch, as in release 0.8.
+func (c *Core) skips(r *wire.Request, b *batch) bool {
+	return int64(r.Slot) >= int64(c.cfg.Slots) && c.cfg.SkipsSlots != nil && c.cfg.SkipsSlots(b.choice)
+}
+
+// serveUsedSlots takes the slots of the reply table into service.
+func (c *Core) serveUsedSlots() {
+	t := &c.clients
+	if t.used <= t.slots || c.cfg.FixedSlots != nil && c.cfg.FixedSlots() {
+		return
+	}
+	t.slots = t.used
+	for row := range t.rows {
+		t.fill(row, t.rows[row][0].client)
+	}
+}
