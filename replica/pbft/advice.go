@@ -29,7 +29,7 @@ func (c *Core) takeAdvice(a pacemaker.Advice, out *Effects) {
 
 // mayLeave reports whether this replica may be the first to ask for the next view. A rejoining
 // replica's estimate relies on nobody getting more than one view ahead of a quorum (rejoin.go).
-func (c *Core) mayLeave() bool { return !c.rejoin.doubt && (c.active || c.vc.due) }
+func (c *Core) mayLeave() bool { return !c.rejoin.inDoubt() && (c.active || c.vc.due) }
 
 // noteLeaving tells operators why the view ends, and notes for which rejoining replicas it does.
 func (c *Core) noteLeaving(a pacemaker.Advice, out *Effects) {
@@ -39,9 +39,9 @@ func (c *Core) noteLeaving(a pacemaker.Advice, out *Effects) {
 	case pacemaker.Refused:
 		c.trace(TraceAbandoned, 0, wire.NullDigest, c.primary(c.view), out)
 	default:
-		for i := range c.rejoin.rejoiners {
+		for i := range c.rejoiners {
 			if a.Readmit&(1<<i) != 0 {
-				c.rejoin.rejoiners[i].readmitted = true
+				c.rejoiners[i].readmitted = true
 			}
 		}
 	}

@@ -16,7 +16,7 @@ package pbft
 // Readable reports whether the state shows everything that this replica has shown before, and is as new as the others'.
 // An epoch's last state may be older than that of the next epoch.
 func (c *Core) Readable() bool {
-	return c.exec.last >= c.exec.readFloor && !c.rejoin.doubt && c.caughtUp() && !c.stopped()
+	return c.exec.last >= c.exec.readFloor && !c.rejoin.inDoubt() && c.caughtUp() && !c.stopped()
 }
 
 // caughtUp reports whether the state has been as new as the others' since the start.

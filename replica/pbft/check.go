@@ -24,7 +24,7 @@ func (c *Core) Check() error {
 		}
 		held += s.bodies()
 	}
-	return cmp.Or(c.checkProgress(), c.checkTables(held), c.checkClaims())
+	return cmp.Or(c.checkProgress(), c.checkRejoin(), c.checkTables(held), c.checkClaims())
 }
 
 // Holds reports whether the core has the body of a request, for checks of invariants.
@@ -52,7 +52,7 @@ func (c *Core) closedUpTo() (last wire.Seq) {
 	if c.vc.newView != nil {
 		last = c.vc.newView.Start.Seq
 	}
-	if !c.rejoin.isNew || !c.restarted { // otherwise its log may have votes from a first start whose doubt had just ended
+	if !c.rejoin.claimsNew() || !c.restarted { // otherwise its log may have votes from a first start whose doubt had just ended
 		last = max(last, c.rejoin.until)
 	}
 	return last
@@ -88,6 +88,26 @@ func (c *Core) checkProgress() error {
 		return invariant.WithinEpoch.Broken("it votes above %d and has executed %d, in an epoch from %d to %d", c.window.low, e.last, c.cfg.Start.Seq, c.stop.end)
 	case c.resumed && c.active && len(c.pace.Waiting()) > 0 && deadline == 0:
 		return invariant.TimerRuns.Broken("%d requests wait in view %d, and no timer runs", len(c.pace.Waiting()), c.view)
+	}
+	return nil
+}
+
+// checkRejoin checks what the states in rejoinstate.go promise.
+func (c *Core) checkRejoin() error {
+	r := &c.rejoin
+	provisional := r.view == viewProvisional
+	vouches := func(nonce uint64) bool { return nonce != noVouching }
+	switch {
+	case r.phase == phaseSound && r.until > c.ckpt.stable.Seq:
+		return invariant.Rejoining.Broken("its doubt has ended at checkpoint %d, before %d", c.ckpt.stable.Seq, r.until)
+	case r.phase == phaseAwaitingCheckpoint && r.until == untilUnknown:
+		return invariant.Rejoining.Broken("it waits for a checkpoint without an estimate")
+	case r.phase == phaseAwaitingCheckpoint && slices.ContainsFunc(c.incarnations.nonces, vouches):
+		return invariant.Rejoining.Broken("it has accepted an estimate, and still vouches for new stores")
+	case provisional && c.active:
+		return invariant.Rejoining.Broken("it takes part in view %d, which is provisional", c.view)
+	case provisional && r.store == storeNewUsed:
+		return invariant.Rejoining.Broken("it has used its store, and vouchers could take it back from view %d", c.view)
 	}
 	return nil
 }

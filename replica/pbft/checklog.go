@@ -11,10 +11,11 @@ import (
 // rely on what a restart forgets. store has all records so far, and any checkpoint that has become durable.
 func (c *Core) CheckLog(store Recovered) error {
 	r := New(c.cfg, store)
-	if r.view != c.view || r.active != c.active || r.rejoin.owing != c.rejoin.owing {
+	if r.view != c.view || r.active != c.active || r.rejoin.inProvisionalView() != c.rejoin.inProvisionalView() {
 		return invariant.Logged.Broken("it is in view %d (active: %t), and its log in %d (%t)", c.view, c.active, r.view, r.active)
 	}
-	if c.view > 0 && c.vc.proposed >= c.view && r.vc.proposed < c.view || !slices.Equal(r.rejoin.births, c.rejoin.births) {
+	lacksNewView := c.view > 0 && c.vc.proposed >= c.view && r.vc.proposed < c.view
+	if lacksNewView || !slices.Equal(r.incarnations.nonces, c.incarnations.nonces) {
 		return invariant.Logged.Broken("its log lacks its NEW-VIEW, or a replica for whose first start it has vouched")
 	}
 	if err := c.checkLazy(r); err != nil {

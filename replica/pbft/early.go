@@ -18,5 +18,5 @@ func (c *Core) proposalVotes() bool { return !c.cfg.EarlyPropose }
 // mayHaveProposed reports whether this replica, as the primary of its view, may have made a proposal that its log
 // lacks.
 func (c *Core) mayHaveProposed() bool {
-	return c.cfg.EarlyPropose && c.restarted && c.isPrimary() && !c.rejoin.doubt
+	return c.cfg.EarlyPropose && c.restarted && c.isPrimary() && !c.rejoin.inDoubt()
 }

@@ -13,7 +13,7 @@ type facts struct{ *Core }
 func (c facts) Progress() pacemaker.Progress {
 	return pacemaker.Progress{
 		Now: c.now, View: c.view, Primary: c.primary(c.view), Active: c.active, Due: c.active || c.vc.due,
-		Doubt: c.rejoin.doubt, Fetching: c.fetch.active, Old: c.old, Lost: c.lost, Lacking: c.lacksBodies(),
+		Doubt: c.rejoin.inDoubt(), Fetching: c.fetch.active, Old: c.old, Lost: c.lost, Lacking: c.lacksBodies(),
 		Committed: c.exec.committed, Proposed: c.order.newest, High: c.window.high(),
 	}
 }
@@ -30,7 +30,7 @@ func (c facts) lacksBodies() bool {
 func (c facts) Peer(id wire.ReplicaID) pacemaker.Peer {
 	p := pacemaker.Peer{Heard: c.status.contact[id]}
 	if m := c.vc.received[id]; m != nil {
-		g := &c.rejoin.rejoiners[id]
+		g := &c.rejoiners[id]
 		rejoins := g.nonce != 0 && !g.readmitted && g.until != 0
 		p.Wants, p.Rejoined = m.View, rejoins && m.Stable >= g.until
 	}
@@ -159,7 +159,7 @@ func (c facts) roomy(b *batch, work int) bool {
 // a Tick, because the core's own NEW-VIEW comes back before that.
 func (c facts) unable() bool {
 	if !c.active { // it may have sent a NEW-VIEW that it has forgotten
-		return c.vc.proposed >= c.view && !c.rejoin.owing
+		return c.vc.proposed >= c.view && !c.rejoin.inProvisionalView()
 	}
 	// Most fetches of an epoch's first state end before the batch window is full.
 	stateless := c.cfg.Start.Seq > 0 && c.fetch.wanted && c.exec.last == c.cfg.Start.Seq

@@ -34,7 +34,7 @@ func (c *Core) persistVote(s *slot, e wire.PreparedEntry, b *batch, out *Effects
 		return
 	}
 	p := c.batchEffect(recordAccepted, e, b)
-	p.Lazy = c.lazy.on && !s.planned && !c.rejoin.doubt
+	p.Lazy = c.lazy.on && !s.planned && !c.rejoin.inDoubt()
 	if p.Lazy && c.lazy.mark <= c.view {
 		c.lazy.mark = c.view + 1
 		c.persistView(out)

@@ -188,7 +188,7 @@ func TestANewReplicaThatReturnsToViewZeroRunsItsTimer(t *testing.T) {
 	if i := n.core.Info(); i.View != 1 || i.Waiting != 1 {
 		t.Fatalf("after three answers: %+v", i)
 	}
-	n.core.rejoin.answers[1] = nil // in larger groups further replicas answer
+	n.core.rejoin.query.answers[1] = nil // in larger groups further replicas answer
 	answer(1, true, true)
 	if i := n.core.Info(); i.View != 0 || !i.Active || n.deadline() == 0 {
 		t.Errorf("deadline %d: %+v", n.deadline(), i)
@@ -201,7 +201,7 @@ func TestAReplicaThatGoesBackFromAnEstimateUnderstatesNoView(t *testing.T) {
 	c.order(1, 1)
 	n := c.nodes[3]
 	n.core.leaveView(5, new(Effects))
-	n.core.rejoin.owing = true
+	n.core.rejoin.enterProvisionalView()
 	n.core.startAsNew(new(Effects))
 	c.replies = nil
 	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("op 1")), 3)

@@ -53,7 +53,7 @@ type viewFields struct {
 	Proposed bool // this replica, the primary of View, has sent its NEW-VIEW or is about to
 	Active   bool
 	NewView  []byte   // the latest known; that of View if Active
-	Births   []uint64 // by replica: the incarnation that this replica vouched for (rejoin.go)
+	Nonces   []uint64 // by replica: the incarnation that this replica vouched for (incarnations.go)
 
 	mark wire.View // of the markedFields around the record
 }
@@ -123,13 +123,13 @@ func (c *Core) persistView(out *Effects) {
 	if c.cfg.Volatile {
 		return
 	}
-	f := &viewFields{View: c.view, Proposed: c.view > 0 && c.vc.proposed >= c.view, Active: c.active, Births: c.rejoin.births}
+	f := &viewFields{View: c.view, Proposed: c.view > 0 && c.vc.proposed >= c.view, Active: c.active, Nonces: c.incarnations.nonces}
 	if c.vc.latest != nil {
 		f.NewView = wire.Encode(c.vc.latest)
 	}
 	b := viewRecord(f)
-	if c.rejoin.owing {
-		b = record(recordEstimate, &estimateFields{Nonce: c.rejoin.nonce, New: c.rejoin.isNew, At: *f}, len(b)+16)
+	if c.rejoin.inProvisionalView() {
+		b = record(recordEstimate, &estimateFields{Nonce: c.rejoin.query.nonce, New: c.rejoin.claimsNew(), At: *f}, len(b)+16)
 	}
 	if c.lazy.mark > 0 {
 		b = record(recordMarked, &markedFields{c.lazy.mark, b}, len(b)+16)
@@ -138,7 +138,7 @@ func (c *Core) persistView(out *Effects) {
 }
 
 func viewRecord(f *viewFields) []byte {
-	return record(recordView, f, 64+10*len(f.Births)+len(f.NewView))
+	return record(recordView, f, 64+10*len(f.Nonces)+len(f.NewView))
 }
 
 // decodeRecord returns *acceptedFields, *decidedFields, *wire.PreparedEntry, *abandonFields, *executedFields, *viewFields,
@@ -172,7 +172,7 @@ func decodeRecord(b []byte) (kind byte, fields any, err error) {
 	}
 	err = wire.Unmarshal(b[1:], fields, n)
 	if kind == recordView && err != nil {
-		err = wire.Unmarshal(b[1:], fields, n-1) // the older format, without Births
+		err = wire.Unmarshal(b[1:], fields, n-1) // the older format, without Nonces
 	}
 	if err != nil {
 		return 0, nil, fmt.Errorf("decode log record of kind %d: %w", kind, err)

@@ -261,7 +261,7 @@ func TestABeginningThatTooFewVouchForRejoins(t *testing.T) {
 	c.order(3, 1)
 	const once = 50 // the nonce of its first incarnation, which not all have heard
 	for _, n := range c.nodes[3:6] {
-		n.core.rejoin.births[6] = once
+		n.core.incarnations.nonces[6] = once
 	}
 	c.nodes[5].crash()
 	n := c.nodes[6]
@@ -295,11 +295,11 @@ func TestOneReplicaCannotFalsifyTheEstimate(t *testing.T) {
 	answer(4, 2, 16, n.doubt.Nonce, true)
 	answer(5, 3, 18, n.doubt.Nonce+1, true) // under another nonce
 	answer(6, 3, 18, n.doubt.Nonce, false)  // has forgotten its votes too
-	if core.rejoin.until != math.MaxUint64 {
+	if core.rejoin.until != untilUnknown {
 		t.Fatalf("until %d with four answers", core.rejoin.until)
 	}
 	answer(5, 3, 18, n.doubt.Nonce, true)
-	if core.rejoin.estimated {
+	if core.rejoin.phase != phaseEstimating {
 		t.Fatal("chose a view by a lie, without waiting for more answers")
 	}
 	answer(6, 3, 18, n.doubt.Nonce, true)
@@ -522,9 +522,10 @@ func TestACheckpointThatANewViewOvertookIsNotWaitedFor(t *testing.T) {
 	c := newCluster(t, 1, func(cfg *Config) { cfg.Volatile = true }, alice)
 	n := c.nodes[3]
 	k := wire.Seq(n.core.cfg.CheckpointInterval)
-	n.core.rejoin.doubt, n.core.rejoin.estimated, n.core.rejoin.until = true, true, 2*k
+	n.core.rejoin.becomeAwaitingCheckpoint()
+	n.core.rejoin.until = 2 * k
 	for low, want := range map[wire.Seq]wire.Seq{k: 2 * k, 2 * k: 3 * k} {
-		n.core.window.low, n.core.rejoin.asked = low, 0
+		n.core.window.low, n.core.rejoin.query.last = low, 0
 		var out Effects
 		n.core.Step(n.core.now+n.core.cfg.StatusInterval, Tick{}, &out)
 		asked := wire.Seq(0)
@@ -551,7 +552,7 @@ func TestRepeatedRestartsInMemoryDelayNoVoteForLong(t *testing.T) {
 	for restart := 1; restart <= 8; restart++ {
 		c.nodes[3].crash()
 		c.nodes[3].start()
-		took := c.until(100_000*millisecond, func() bool { return !c.nodes[3].core.rejoin.doubt })
+		took := c.until(100_000*millisecond, func() bool { return !c.nodes[3].core.rejoin.inDoubt() })
 		if took > 45_000*millisecond {
 			t.Fatalf("after restart %d the replica votes after %d s", restart, took/(1000*millisecond))
 		}

@@ -110,7 +110,7 @@ func (c *Core) loggedBatch(e wire.PreparedEntry) (content []byte, reqs []*wire.R
 // onRemind restores a Q entry with its batch, as a restart would. The batch never becomes the slot's
 // proposal: another one may have prepared since.
 func (c *Core) onRemind(m *wire.Remind, out *Effects) {
-	if c.cfg.Cookie == nil || c.rejoin.doubt || c.rejoin.owing {
+	if c.cfg.Cookie == nil || c.rejoin.inDoubt() || c.rejoin.inProvisionalView() {
 		return
 	}
 	e := wire.PreparedEntry{Seq: m.Seq, Digest: m.Digest(), View: m.View}

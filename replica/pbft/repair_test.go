@@ -267,8 +267,8 @@ func FuzzDecodeRecord(f *testing.F) {
 	for _, l := range c.nodes[1].log {
 		f.Add(l.record)
 	}
-	f.Add(viewRecord(&viewFields{View: 3, Proposed: true, Births: []uint64{0, 1, 2, noVouching}}))
-	f.Add(record(recordEstimate, &estimateFields{Nonce: 7, New: true, At: viewFields{View: 3, Births: []uint64{0, 1}}}, 64))
+	f.Add(viewRecord(&viewFields{View: 3, Proposed: true, Nonces: []uint64{0, 1, 2, noVouching}}))
+	f.Add(record(recordEstimate, &estimateFields{Nonce: 7, New: true, At: viewFields{View: 3, Nonces: []uint64{0, 1}}}, 64))
 	f.Add(record(recordAbandon, &abandonFields{3, 7}, 32))
 	f.Add(executedRecord(7))
 	f.Add(decidedRecord(1, []wire.Digest{{1}, {2}}))

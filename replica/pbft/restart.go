@@ -23,7 +23,7 @@ func (c *Core) recover(rec Recovered) {
 	records, unreadable := decodeRecords(c.recoverDoubt(rec), rec.Runs)
 	c.status.badRecords = unreadable
 	c.recoverView(records)
-	c.recoverSpeech(records)
+	c.recoverStoreUse(records)
 	for _, r := range records {
 		if !c.recoverRecord(r) {
 			c.status.badRecords++
@@ -45,8 +45,8 @@ func (c *Core) recoverView(records []logRecord) {
 		}
 		c.recoverEstimate(estimate)
 		c.lazy.mark, c.lazy.closed = f.mark, f.mark
-		if len(f.Births) == c.n {
-			c.rejoin.births = f.Births
+		if len(f.Nonces) == c.n {
+			c.incarnations.nonces = f.Nonces
 		}
 		c.view, c.active, c.vc.newView = f.View, f.Active, nil
 		if f.Proposed {
@@ -72,15 +72,6 @@ func (c *Core) recoverView(records []logRecord) {
 	// there; until then the plan waits for the window.
 	if c.vc.newView != nil {
 		c.setPlan(c.vc.newView, 0)
-	}
-}
-
-// recoverEstimate remembers whether the view is an estimate (e not nil), which later answers may still correct.
-func (c *Core) recoverEstimate(e *estimateFields) {
-	r := &c.rejoin
-	r.owing = e != nil
-	if r.owing && !r.doubt { // the old answers still count: this replica has said nothing in the estimated view
-		r.nonce, r.isNew, r.estimated = e.Nonce, e.New, true
 	}
 }
 
@@ -257,7 +248,7 @@ func (c *Core) resume(out *Effects) {
 	c.status.badRecords = 0
 	switch {
 	case !c.active:
-		if !c.rejoin.owing {
+		if !c.rejoin.inProvisionalView() {
 			c.persistView(out) // recoverLostView may have raised it, and a checkpoint drops the votes that show why
 			c.sendViewChange(out)
 		}

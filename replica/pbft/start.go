@@ -12,8 +12,9 @@ func (c *Core) greet(m *wire.QueryStable, out *Effects) {
 		return
 	}
 	c.send(m.Replica, c.ownStatus(), out)
-	if r := &c.rejoin; r.doubt && r.answers[m.Replica] == nil && r.greeted&(1<<m.Replica) == 0 {
-		r.greeted |= 1 << m.Replica
+	q := &c.rejoin.query
+	if c.rejoin.inDoubt() && q.answers[m.Replica] == nil && q.greeted&(1<<m.Replica) == 0 {
+		q.greeted |= 1 << m.Replica
 		c.send(m.Replica, c.queryStable(), out)
 	}
 }

@@ -110,8 +110,8 @@ func (c *Core) tickStatus(out *Effects) {
 
 // lacking reports whether this replica waits for anything from its peers.
 func (c *Core) lacking() bool {
-	return !c.active || c.fetch.active || c.rejoin.doubt || c.exec.committed < c.order.newest || !c.isComplete() || len(c.pace.Waiting()) > 0 ||
-		len(c.ckpt.mine) > 0 && c.ckpt.mine[0].sent || // not stable yet
+	return !c.active || c.fetch.active || c.rejoin.inDoubt() || c.exec.committed < c.order.newest || !c.isComplete() || len(c.pace.Waiting()) > 0 ||
+		(len(c.ckpt.mine) > 0 && c.ckpt.mine[0].sent) || // not stable yet
 		c.peers(func(p peerStatus) bool { return p.executed > c.exec.committed || p.view > c.view }) > 0
 }
 

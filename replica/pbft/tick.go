@@ -5,7 +5,7 @@ import "bfsd/replica/wire"
 // Idle reports whether nothing waits for time to pass but what takes long anyway: a suspicion without a request that waits, or a peer
 // that lags behind. Then a Tick may come ten times as late.
 func (c *Core) Idle() bool {
-	return c.active && c.clients.waiting <= c.cfg.InlineBytes && !c.rejoin.doubt && !c.fetch.active && len(c.pace.Waiting())+len(c.seeking)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
+	return c.active && c.clients.waiting <= c.cfg.InlineBytes && !c.rejoin.inDoubt() && !c.fetch.active && len(c.pace.Waiting())+len(c.seeking)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
 		c.exec.committed == c.exec.last && c.order.newest <= c.exec.last && c.awaitedByRejoiners(true) <= c.exec.committed && !c.Ending()
 }
 

@@ -38,11 +38,9 @@ func (c *Core) startViewChange(v wire.View, why Reason, out *Effects) {
 func (c *Core) leaveView(v wire.View, out *Effects) {
 	c.flushCommits(out)
 	c.rollback(out)
-	if v < c.view {
-		c.rejoin.retracted, c.rejoin.retractedAt = max(c.rejoin.retracted, c.view), c.window.high()
-	}
+	c.rejoin.leaveView(c.view, v, c.window.high())
 	c.view, c.active, c.vc.due = v, false, false
-	c.vc.newView, c.rejoin.owing = nil, false
+	c.vc.newView = nil
 	clear(c.vc.reminded)
 	c.pace.ViewLeft()
 	c.order.newest, c.order.next = c.exec.committed, c.window.low+1
@@ -61,14 +59,14 @@ func (c *Core) leaveView(v wire.View, out *Effects) {
 
 // sendViewChange reports the prepared and pre-prepared batches. The driver signs the message and hands it back.
 func (c *Core) sendViewChange(out *Effects) {
-	if c.rejoin.doubt {
+	if c.rejoin.inDoubt() {
 		return // its sets could be incomplete
 	}
 	if c.vc.owed = !c.lateFits(); c.vc.owed {
 		return
 	}
-	if c.rejoin.owing {
-		c.rejoin.owing = false
+	if c.rejoin.inProvisionalView() {
+		c.rejoin.confirmView()
 		c.persistView(out) // after this message the estimate can no longer be corrected
 	}
 	out.add(Broadcast{Msg: c.viewChange()})
@@ -131,7 +129,7 @@ func (c *Core) considerNewView(out *Effects) {
 		c.pace.ViewDue()
 	}
 	vcs := c.viewChanges()
-	if len(vcs) < c.cfg.quorum() || c.primary(c.view) != c.me || c.vc.proposed >= c.view || c.rejoin.doubt {
+	if len(vcs) < c.cfg.quorum() || c.primary(c.view) != c.me || c.vc.proposed >= c.view || c.rejoin.inDoubt() {
 		return
 	}
 	plan, ok, all := newViewPlan{}, false, vcs

@@ -40,6 +40,7 @@ const (
 	OwnVotes
 	Cookies
 	Watched
+	Rejoining
 )
 
 // Broken describes a violation.
