@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -70,7 +71,9 @@ func attackMixedReleases(t *testing.T, commit string, seed uint64) {
 		c.must(file.Save(own))
 		c.running[id] = c.Launch(c.server(nil, "replica", "--config", own, "--id", strconv.Itoa(id)))
 	}
-	c.wait()
+	c.await("all replicas", func(all []harness.Replica) bool {
+		return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Peers != len(all)-1 })
+	})
 	create("restarted")
 
 	lead := uint32(c.AwaitEqualRoots(c.dir).Replicas[0].View % 4)
