@@ -110,36 +110,10 @@ func (c facts) ordered(cs *clientSlot, v vouch) bool {
 }
 
 // witnessed reports whether this backup can tell how long the primary took for a request. It must
-// have vouched for a small one. A large one without VOUCHes was not neglected.
+// have vouched for it. Large requests are not timed: a faulty client or backup can make their
+// bodies reach a correct primary late.
 func (c facts) witnessed(cs *clientSlot, r *wire.Request, s *slot) bool {
-	watched := cs.vouches[c.me].number == r.Number || r.Large(c.cfg.InlineBytes)
-	return watched && c.fresh(s) && !c.isPrimary()
-}
-
-func (c facts) bulk(r *wire.Request) pacemaker.Bulk {
-	if !c.bulky(r) {
-		return pacemaker.Bulk{}
-	}
-	return pacemaker.Bulk{Bytes: r.Size() + c.work(r), Apart: r.Large(c.cfg.InlineBytes)}
-}
-
-// neglected lists the slots whose large requests this backup should vouch for, so that the primary's
-// time begins. A carrier has its request long before the others.
-func (c facts) neglected() (slots []*clientSlot) {
-	if !c.active || c.isPrimary() || c.clients.waiting <= c.cfg.InlineBytes {
-		return nil
-	}
-	for _, cs := range c.clients.all {
-		r := cs.pending
-		if !cs.waits() || !r.Large(c.cfg.InlineBytes) || r.Number <= max(cs.carried, cs.vouches[c.me].number) {
-			continue
-		}
-		proposed := c.bodies.m[r.Digest()].uses&inBatch != 0
-		if !proposed && c.pace.Neglected(cs.came) {
-			slots = append(slots, cs)
-		}
-	}
-	return slots
+	return cs.vouches[c.me].number == r.Number && !c.bulky(r) && c.fresh(s) && !c.isPrimary()
 }
 
 // fresh reports whether the current primary has proposed a batch, and not just inherited it.

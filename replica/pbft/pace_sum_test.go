@@ -24,26 +24,48 @@ func writeLarge(t *testing.T, calls, oneIn uint64, pause, late int64, to ...int)
 	}
 	for number := uint64(1); number <= calls; number++ {
 		c.pass(pause)
-		began := c.now
-		c.request(c.keys.Request(alice, 0, number, 0, 0, make([]byte, 2048)), to...)
+		r, began := c.keys.Request(alice, 0, number, 0, 0, make([]byte, 2048)), c.now
+		c.request(r, to...)
+		c.runUntil(func() bool {
+			_, ok := c.accepted(alice, 0, number)
+			return ok || c.now-began >= longestClientTimeout
+		})
+		if _, ok := c.accepted(alice, 0, number); !ok {
+			c.request(r, to...)
+		}
 		c.awaitResult(number)
 		took += c.now - began
 	}
 	return took, c.nodes[3].core.view
 }
 
-func TestAPrimaryThatDelaysLargeRequestsIsReplaced(t *testing.T) {
+// Backups do not time large requests. Their timers start when the client repeats one, and run for
+// 500 ms here.
+func TestAPrimaryThatDelaysLargeRequestsIsReplacedOnlyByTheTimer(t *testing.T) {
 	tier.Slow(t)
-	if took, view := writeLarge(t, 40, 1, 0, 200*millisecond, 0, 1, 2, 3); took > 3000*millisecond || view != 1 {
-		t.Errorf("the calls take %d ms, and end in view %d", took/millisecond, view)
-	}
-}
-
-// Only punctual proposals make up for late ones. A user's pauses do not.
-func TestAPrimaryThatDelaysAllOfFewLargeRequestsIsReplaced(t *testing.T) {
-	tier.Slow(t)
-	if _, view := writeLarge(t, 16, 1, 700*millisecond, 300*millisecond, 0, 1, 2, 3); view != 1 {
-		t.Errorf("the view is %d", view)
+	const bound = longestClientTimeout + 500*millisecond
+	for _, test := range []struct {
+		name        string
+		pause, late int64
+		view        wire.View
+	}{
+		{"200 ms late", 0, 200 * millisecond, 0},
+		{"300 ms late for few requests", 700 * millisecond, 300 * millisecond, 0},
+		{"just within the bound", 0, bound - 50*millisecond, 0},
+		{"just beyond the bound", 0, bound + 50*millisecond, 1},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			const calls = 8 // after more, the primary fills up to a checkpoint, and is late for that, too
+			most := calls * (test.late + millisecond)
+			if test.view > 0 {
+				most = bound + 100*millisecond // only the first call is late
+			}
+			took, view := writeLarge(t, calls, 1, test.pause, test.late, 0, 1, 2, 3)
+			if took > most || view != test.view {
+				t.Errorf("the calls take %d ms and end in view %d, want %d ms at most and view %d",
+					took/millisecond, view, most/millisecond, test.view)
+			}
+		})
 	}
 }
 

@@ -5,7 +5,7 @@ import "bfsd/replica/wire"
 // Idle reports whether nothing waits for time to pass but what takes long anyway: a suspicion without a request that waits, or a peer
 // that lags behind. Then a Tick may come ten times as late.
 func (c *Core) Idle() bool {
-	return c.active && c.clients.waiting <= c.cfg.InlineBytes && !c.rejoin.inDoubt() && !c.fetch.active && len(c.pace.Waiting())+len(c.seeking)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
+	return c.active && !c.rejoin.inDoubt() && !c.fetch.active && len(c.pace.Waiting())+len(c.seeking)+len(c.reads)+len(c.order.queue)+len(c.order.held) == 0 && c.isComplete() &&
 		c.exec.committed == c.exec.last && c.order.newest <= c.exec.last && c.awaitedByRejoiners(true) <= c.exec.committed && !c.Ending()
 }
 
@@ -35,11 +35,6 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	}
 	c.takeAdvice(c.pace.CheckTurn(facts{c}.unable()), out)
 	c.takeAdvice(c.pace.CheckStrays(), out)
-	for _, cs := range (facts{c}).neglected() {
-		if r := cs.pending; r != nil { // an earlier VOUCH may have made it give way
-			c.vouch(cs, vouch{r.Number, r.Digest()}, out)
-		}
-	}
 	c.fetchMissing(out)
 	if c.now-c.pursued >= c.cfg.FetchDelay {
 		c.pursued = c.now
