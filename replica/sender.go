@@ -46,11 +46,12 @@ func (s *sender) lostPeers() (lost uint64) {
 }
 
 // roundTrips returns one that f+1 peers need at least, so that faulty ones cannot raise it, and the
-// longest.
-func (s *sender) roundTrips() (usual, longest int64) {
+// longest. It stores each peer's in byReplica.
+func (s *sender) roundTrips(byReplica *[wire.MaxReplicas]int64) (usual, longest int64) {
 	trips := make([]int64, 0, wire.MaxReplicas)
 	for _, p := range s.peers {
-		trips = append(trips, int64(s.links.RoundTrip(p)))
+		byReplica[p.ID] = int64(s.links.RoundTrip(p))
+		trips = append(trips, byReplica[p.ID])
 	}
 	slices.Sort(trips)
 	return trips[len(trips)-1-len(trips)/3], trips[len(trips)-1]

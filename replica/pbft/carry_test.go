@@ -124,3 +124,40 @@ func TestACarrierServesACorrectClientForEver(t *testing.T) {
 		t.Errorf("%d of 40 requests passed on", *passed)
 	}
 }
+
+// Replica 3 has stopped. Its own distance, up to a limit, delays the moment from which carriers leave
+// it out. Another replica's distance does not.
+func TestOnlyAPeersOwnDistanceAllowsItMoreLag(t *testing.T) {
+	const timeout, hour = 400 * millisecond, 3_600_000 * millisecond
+	for _, test := range []struct {
+		name  string
+		trips [wire.MaxReplicas]int64
+		limit int64
+	}{
+		{"all are near", [wire.MaxReplicas]int64{}, 4 * timeout},
+		{"it is distant", [wire.MaxReplicas]int64{3: 200 * millisecond}, 4*timeout + 1600*millisecond},
+		{"another one feigns a distance", [wire.MaxReplicas]int64{2: hour}, 4 * timeout},
+		{"it feigns a distance", [wire.MaxReplicas]int64{3: hour}, 12 * timeout},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			c := shipped(t, 1)
+			c.silence(3)
+			carrier := c.nodes[1]
+			leftOutAfter := func(d int64) bool {
+				c.runFor(d)
+				carrier.step(Tick{Trips: &test.trips})
+				c.says(3, &wire.Status{Replica: 3}, carrier.id)
+				c.runFor(millisecond)
+				return carrier.core.pulling() == 1<<3
+			}
+			c.request(c.keys.Request(alice, 0, 1, 0, 0, []byte("call")), 0)
+			c.awaitResult(1)
+			if leftOutAfter(test.limit - 20*millisecond) {
+				t.Errorf("it is left out before it lags by %d ms", test.limit/millisecond)
+			}
+			if !leftOutAfter(40 * millisecond) {
+				t.Errorf("it is not left out when it lags by %d ms", test.limit/millisecond)
+			}
+		})
+	}
+}

@@ -24,6 +24,9 @@ type Tick struct {
 	SyncTime int64
 	// Trip is the round trip to the farthest peer, whose vote a quorum may need; 0: unknown.
 	Trip int64
+	// Trips has the round trip to each replica; 0 or nil: unknown. A faulty replica chooses its own.
+	// The core does not keep the pointer.
+	Trips *[wire.MaxReplicas]int64
 }
 
 // Stopping precedes a clean stop, after which the replica may vote in its view again. It is safe at

@@ -25,6 +25,9 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 	c.tickCommits(out)
 	c.old, c.lost, c.syncTime, c.ticked = ev.Old, ev.Lost, ev.SyncTime, c.now
 	c.trip = ev.Trip
+	if ev.Trips != nil {
+		copy(c.trips, ev.Trips[:])
+	}
 	c.missing.Observe(ev.Inflow, ev.Lost)
 	c.takeAdvice(c.pace.Tick(ev.Unsynced, c.awaitsService(), ev.Inflow.Frame+ev.Inflow.Trip), out)
 	if c.committedEnd() {

@@ -178,9 +178,8 @@ func TestAReplicaCatchesUpWithItsSpareBandwidth(t *testing.T) {
 		setLines(l.World, l.slow.Machine, func(l *simnet.Line) { l.Cut = true })
 		l.write(outage)
 		setLines(l.World, l.slow.Machine, func(l *simnet.Line) { l.Cut = false })
-		// Without any backlog, a distant replica that still pulls its bodies lags by up to 2.7 s.
-		took, steady := 1.0, 2*time.Second+10*l.delay
-		for lag := l.write(1); lag > steady; lag = l.write(1) {
+		took := 1.0
+		for lag := l.write(1); lag > 2*time.Second; lag = l.write(1) {
 			if took++; took > 1.5*needed {
 				t.Fatalf("it lags by %v after %v s, and has got %.3f copies", lag, took, l.copies())
 			}
