@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"bfsd/replica/internal/invariant"
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -86,7 +87,7 @@ func (c *Core) checkProgress() error {
 		return invariant.Tentative.Broken("it has committed %d and executed %d, in the window above %d", e.committed, e.last, c.window.low)
 	case c.window.low < c.cfg.Start.Seq || c.stop.end != 0 && e.last > c.stop.end:
 		return invariant.WithinEpoch.Broken("it votes above %d and has executed %d, in an epoch from %d to %d", c.window.low, e.last, c.cfg.Start.Seq, c.stop.end)
-	case c.resumed && c.active && len(c.pace.Waiting()) > 0 && deadline == 0:
+	case c.resumed && c.active && len(c.pace.Waiting()) > 0 && deadline.IsZero():
 		return invariant.TimerRuns.Broken("%d requests wait in view %d, and no timer runs", len(c.pace.Waiting()), c.view)
 	}
 	return nil
@@ -180,7 +181,7 @@ func (c *Core) oldClaim(id wire.ReplicaID, before int64) wire.Kind {
 		}
 	}
 	switch {
-	case c.pace.RefusedBefore(id, before):
+	case c.pace.RefusedBefore(id, pacemaker.At(before)):
 		return wire.KindRefuse
 	case len(c.backlogs[id].entries) > 0 && c.backlogs[id].entries[0].at < before:
 		return wire.KindCommit

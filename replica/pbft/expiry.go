@@ -3,6 +3,7 @@ package pbft
 import (
 	"slices"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -37,7 +38,7 @@ func (c *Core) tickExpiry(out *Effects) {
 			c.expirePeer(id, before)
 		}
 	}
-	c.pace.Expire(before)
+	c.pace.Expire(pacemaker.At(before))
 	c.expireClients(before, out)
 }
 

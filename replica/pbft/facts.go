@@ -12,7 +12,7 @@ type facts struct{ *Core }
 
 func (c facts) Progress() pacemaker.Progress {
 	return pacemaker.Progress{
-		Now: c.now, View: c.view, Primary: c.primary(c.view), Active: c.active, Due: c.active || c.vc.due,
+		Now: pacemaker.At(c.now), View: c.view, Primary: c.primary(c.view), Active: c.active, Due: c.active || c.vc.due,
 		Doubt: c.rejoin.inDoubt(), Fetching: c.fetch.active, Old: c.old, Lost: c.lost, Lacking: c.lacksBodies(),
 		Committed: c.exec.committed, Proposed: c.order.newest, High: c.window.high(),
 	}
@@ -28,7 +28,7 @@ func (c facts) lacksBodies() bool {
 }
 
 func (c facts) Peer(id wire.ReplicaID) pacemaker.Peer {
-	p := pacemaker.Peer{Heard: c.status.contact[id]}
+	p := pacemaker.Peer{Heard: pacemaker.At(c.status.contact[id])}
 	if m := c.vc.received[id]; m != nil {
 		g := &c.rejoiners[id]
 		rejoins := g.nonce != 0 && !g.readmitted && g.until != 0
@@ -45,7 +45,10 @@ func (c facts) Batch(seq wire.Seq) (pacemaker.Batch, bool) {
 }
 
 func (s *slot) facts() pacemaker.Batch {
-	return pacemaker.Batch{Proposed: s.proposed, Planned: s.planned, Since: s.since, Ran: s.ran, Timing: s.timing}
+	return pacemaker.Batch{
+		Proposed: s.proposed, Planned: s.planned, Timing: s.timing,
+		Since: pacemaker.At(s.since), Ran: pacemaker.At(s.ran),
+	}
 }
 
 func (c facts) Unaccepted() (list []pacemaker.Proposal) {
@@ -59,7 +62,7 @@ func (c facts) Unaccepted() (list []pacemaker.Proposal) {
 		if lacksBodies && (!c.acksCome() || c.now-s.since < c.missing.Timeout()) {
 			continue // they may be on their way, or the primary may be one that does not wait for them
 		}
-		open := pacemaker.Proposal{Digest: s.digest, Since: s.since}
+		open := pacemaker.Proposal{Digest: s.digest, Since: pacemaker.At(s.since)}
 		for i := 0; b != nil && i < len(b.requests); i++ {
 			if r := b.requests[i]; r != nil && !b.authentic[i] {
 				open.Unauthentic = append(open.Unauthentic, r.Client)
@@ -92,7 +95,7 @@ func (c facts) Request(id pacemaker.RequestID) pacemaker.Request {
 	cs, r := c.clients.get(id.Client, id.Slot), c.bodies.get(id.Digest)
 	v, vouched := cs.quorumVouch(id.Number-1, c.cfg.quorum())
 	missing := v.number > cs.last && c.bodies.get(v.digest) == nil
-	return pacemaker.Request{Forsaken: !vouched || missing || c.ordered(cs, v), Small: r != nil && !c.bulky(r), Work: c.work(r)}
+	return pacemaker.Request{Obsolete: !vouched || missing || c.ordered(cs, v), Small: r != nil && !c.bulky(r), Work: c.work(r)}
 }
 
 // ordered reports whether a request has committed with all batches before it, and so waits only for

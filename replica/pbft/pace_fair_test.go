@@ -109,7 +109,7 @@ func TestAClientThatLeavesOutABackupCannotRemoveACorrectPrimary(t *testing.T) {
 				c.request(r, 0, 1, 2, 3, 5, 6)
 				c.awaitResult(number)
 				for _, n := range c.nodes {
-					if lost := n.core.pace.MostLost(); lost > 0 || n.core.view > 0 {
+					if lost := int64(n.core.pace.MostLost()); lost > 0 || n.core.view > 0 {
 						t.Fatalf("replica %d, view %d: the primary has lost %d µs with request %d", n.id, n.core.view, lost/microsecond, number)
 					}
 				}
@@ -182,7 +182,7 @@ func TestABurstBeyondTheHighWaterMark(t *testing.T) {
 		before := c.now
 		c.runUntil(func() bool { return c.now > before })
 		for _, n := range c.nodes {
-			worst = max(worst, n.core.pace.MostLost())
+			worst = max(worst, int64(n.core.pace.MostLost()))
 			for c.now >= began+30*millisecond && len(n.hashing) > 0 {
 				s := n.hashing[0]
 				n.hashing = n.hashing[1:]

@@ -18,7 +18,7 @@ func neverIdle(t *testing.T) *scene {
 func (s *scene) expectPause(timeouts int64) {
 	s.tb.Helper()
 	core := s.nodes[3].core
-	if _, got := core.pace.Timer(); got != timeouts*core.cfg.ViewChangeTimeout {
+	if got := s.nodes[3].timeout(); got != timeouts*core.cfg.ViewChangeTimeout {
 		s.tb.Errorf("the timeout is %d ms, want %d times the configured one", got/millisecond, timeouts)
 	}
 }

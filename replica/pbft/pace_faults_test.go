@@ -172,10 +172,9 @@ func TestAPrimaryCannotLengthenTheTimeout(t *testing.T) {
 		if c.nodes[3].core.view > 0 {
 			break
 		}
-		_, shortest := c.nodes[1].core.pace.Timer()
+		shortest := c.nodes[1].timeout()
 		for _, n := range c.nodes[1:] {
-			_, own := n.core.pace.Timer()
-			shortest = min(shortest, own)
+			shortest = min(shortest, n.timeout())
 		}
 		delay = max(delay, shortest*95/100)
 		if round%10 == 0 {
@@ -227,7 +226,7 @@ func TestABusyPrimaryStays(t *testing.T) {
 		for end := c.now + 100*millisecond; c.now < end; {
 			u.runUntil(c.now + 1)
 			for _, n := range c.nodes {
-				worst = max(worst, n.core.pace.MostLost())
+				worst = max(worst, int64(n.core.pace.MostLost()))
 			}
 		}
 		t.Logf("%d slots: call %d of the first, at worst %d µs lost", slots, u.number[0], worst/microsecond)

@@ -179,7 +179,7 @@ func TestCallsThatOnlyThePrimaryGotDoNotCountAsPunctual(t *testing.T) {
 			c.request(c.keys.Request(alice, 0, number, 0, 0, []byte("call")), to...)
 			c.awaitResult(number)
 		}
-		return c.nodes[1].core.pace.MostLost()
+		return int64(c.nodes[1].core.pace.MostLost())
 	}
 	sampled := lostAfter(20, c.all()...)
 	if sampled == 0 {

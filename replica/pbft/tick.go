@@ -1,6 +1,9 @@
 package pbft
 
-import "bfsd/replica/wire"
+import (
+	"bfsd/replica/pbft/internal/pacemaker"
+	"bfsd/replica/wire"
+)
 
 // Idle reports whether nothing waits for time to pass but what takes long anyway: a suspicion without a request that waits, or a peer
 // that lags behind. Then a Tick may come ten times as late.
@@ -29,7 +32,8 @@ func (c *Core) onTick(ev Tick, out *Effects) {
 		copy(c.trips, ev.Trips[:])
 	}
 	c.missing.Observe(ev.Inflow, ev.Lost)
-	c.takeAdvice(c.pace.Tick(ev.Unsynced, c.awaitsService(), ev.Inflow.Frame+ev.Inflow.Trip), out)
+	frame := pacemaker.Duration(ev.Inflow.Frame + ev.Inflow.Trip)
+	c.takeAdvice(c.pace.Tick(pacemaker.Duration(ev.Unsynced), c.awaitsService(), frame), out)
 	if c.committedEnd() {
 		c.repeatLastCheckpoint(out)
 	} else {

@@ -89,14 +89,14 @@ func TestTheTimeOfAStateTransferIsNotThePrimarys(t *testing.T) {
 	c.request(c.keys.Request(alice, 0, 1, wire.FlagFullReply, 0, []byte("a call")), c.all()...)
 	c.pass(timeout / 10)
 	deadline, _ := core.pace.Timer()
-	if deadline == 0 {
+	if deadline.IsZero() {
 		t.Fatal("no timer runs for the request")
 	}
 	core.fetch.active = true
 	c.pass(timeout / 2)
 	core.fetch.active = false
 	moved, _ := core.pace.Timer()
-	if later := moved - deadline; later < timeout*4/10 || later > timeout*6/10 {
+	if later := int64(moved.Sub(deadline)); later < timeout*4/10 || later > timeout*6/10 {
 		t.Errorf("after a transfer of %d ms the primary has %d ms more", timeout/2/millisecond, later/millisecond)
 	}
 }

@@ -15,15 +15,15 @@ const (
 
 // blameState belongs to the primary of the current view.
 type blameState struct {
-	lostSince int64  // when the link to it broke; 0: it works
-	fault     Reason // that this replica found at the last tick; Stay: none
+	lostSince Instant // when the link to it broke; zero: it works
+	fault     Reason  // that this replica found at the last tick; Stay: none
 }
 
 // blame is a replica's last BLAME.
 type blame struct {
 	view wire.View
-	at   int64 // 0: never
-	slow bool  // the primary serves, but late
+	at   Instant // zero: never
+	slow bool    // the primary serves, but late
 }
 
 // CheckPrimary looks for a fault of the primary, also of one whose view is only due. owed is a number
@@ -42,17 +42,18 @@ func (p *Pacemaker) CheckPrimary(owed wire.Seq) Advice {
 	return p.countWishes(at)
 }
 
-// lostPrimary reports whether a quorum waits while the link to the primary stays broken.
+// lostPrimary reports whether a request waits, and the link to the primary has been broken for a
+// tenth of the timeout.
 func (p *Pacemaker) lostPrimary(at Progress) bool {
 	b := &p.blame
 	if at.Lost&(1<<at.Primary) == 0 {
-		b.lostSince = 0
+		b.lostSince = Instant{}
 		return false
 	}
-	if b.lostSince == 0 {
+	if b.lostSince.IsZero() {
 		b.lostSince = at.Now
 	}
-	return len(p.waiting) > 0 && at.Now-b.lostSince >= p.cfg.Timeout/lostShare
+	return len(p.waiting) > 0 && at.Now.Sub(b.lostSince) >= p.cfg.Timeout/lostShare
 }
 
 // OnBlame counts a BLAME, also one of this replica.
@@ -82,7 +83,7 @@ func (p *Pacemaker) countWishes(at Progress) Advice {
 		}
 	}
 	wishes := p.blame.fault != Stay || others >= p.weak()
-	justSaid := p.blames(at, me) && at.Now-p.peers[me].blame.at < p.cfg.StatusInterval
+	justSaid := p.blames(at, me) && at.Now.Sub(p.peers[me].blame.at) < p.cfg.StatusInterval
 	switch {
 	case wishes && !justSaid:
 		tooSlow := p.blame.fault == Slow || slow >= p.weak()
@@ -112,8 +113,10 @@ func (p *Pacemaker) reason(at Progress, slow int) Reason {
 // blames reports whether a replica's last BLAME still counts.
 func (p *Pacemaker) blames(at Progress, by wire.ReplicaID) bool {
 	b := p.peers[by].blame
-	return b.at != 0 && b.view == at.View && p.fresh(b.at)
+	return !b.at.IsZero() && b.view == at.View && p.fresh(b.at)
 }
 
 // fresh reports whether a complaint about the primary still counts.
-func (p *Pacemaker) fresh(since int64) bool { return p.now()-since <= BlameLasts*p.cfg.StatusInterval }
+func (p *Pacemaker) fresh(made Instant) bool {
+	return p.now().Sub(made) <= BlameLasts*p.cfg.StatusInterval
+}

@@ -24,7 +24,7 @@ type Core interface {
 
 // Progress says where this replica stands.
 type Progress struct {
-	Now       int64
+	Now       Instant
 	View      wire.View
 	Primary   wire.ReplicaID
 	Active    bool // the view has begun
@@ -41,7 +41,7 @@ type Progress struct {
 
 // Peer is what a replica has last said.
 type Peer struct {
-	Heard    int64     // when any message came; 0: never
+	Heard    Instant   // when any message came; zero: never
 	Wants    wire.View // by a VIEW-CHANGE; 0: none
 	Rejoined bool      // that message ends its rejoining, and the group has not yet followed it
 }
@@ -49,16 +49,16 @@ type Peer struct {
 // Batch describes a sequence number.
 type Batch struct {
 	Proposed bool
-	Planned  bool  // by a NEW-VIEW
-	Since    int64 // when the proposal came
-	Ran      int64 // when the number executed
+	Planned  bool    // by a NEW-VIEW
+	Since    Instant // when the proposal came
+	Ran      Instant // when the number executed
 	Timing   Timing
 }
 
 // Proposal is a batch that this replica cannot accept.
 type Proposal struct {
 	Digest      wire.Digest
-	Since       int64
+	Since       Instant
 	Unauthentic []wire.ClientID // the senders of the requests whose MACs fail here
 }
 
@@ -72,7 +72,7 @@ type RequestID struct {
 
 // Request describes a request for which a quorum has vouched.
 type Request struct {
-	Forsaken bool // the quorum is gone, or the request is nowhere to be had
+	Obsolete bool // the quorum is gone, the body is missing here, or the request is already ordered
 	Small    bool // it is known to fit into every batch that has room
 	Work     int  // the bytes that it writes without carrying them
 }

@@ -15,7 +15,7 @@ type refusal struct {
 	set   bool
 	view  wire.View
 	lacks wire.Digest // the batch whose bodies were missing; null: it refuses the whole view
-	at    int64       // when it was last heard
+	at    Instant     // when it was last heard
 }
 
 func (r refusal) in(v wire.View) bool       { return r.set && r.view == v }
@@ -25,12 +25,13 @@ func (r refusal) outright(v wire.View) bool { return r.in(v) && r.lacks == wire.
 // votes may still make one acceptable, and take longer on a slow network or machine.
 func (p *Pacemaker) CheckProposals() Advice {
 	at := p.core.Progress()
-	if !at.Active || p.refused != 0 && at.Now-p.refused < p.cfg.StatusInterval {
+	justRefused := !p.refused.IsZero() && at.Now.Sub(p.refused) < p.cfg.StatusInterval
+	if !at.Active || justRefused {
 		return Advice{}
 	}
 	var m *wire.Refuse
 	for _, open := range p.core.Unaccepted() {
-		if at.Now-open.Since < max(p.cfg.RefuseDelay, p.voteTime()) {
+		if at.Now.Sub(open.Since) < max(p.cfg.RefuseDelay, p.voteTime()) {
 			continue
 		}
 		if m == nil {
@@ -67,7 +68,7 @@ func (p *Pacemaker) OnRefuse(m *wire.Refuse) Advice {
 	p.cautionAll()
 	switch mine := p.peers[p.cfg.ID].refusal; {
 	case !at.Active || m.View != at.View:
-	case !mine.outright(at.View) || at.Now-mine.at > p.cfg.Timeout: // the others forget old ones
+	case !mine.outright(at.View) || at.Now.Sub(mine.at) > p.cfg.Timeout: // the others forget old ones
 		return Advice{Join: true}
 	case bits.OnesCount64(stuck|at.Old) >= p.quorum():
 		return Advice{Leave: Refused}
@@ -92,14 +93,14 @@ func (p *Pacemaker) refusers(m *wire.Refuse, at Progress) (stuck uint64) {
 }
 
 // RefusedBefore reports whether a REFUSE still counts that a replica last sent before some moment.
-func (p *Pacemaker) RefusedBefore(id wire.ReplicaID, before int64) bool {
-	return p.peers[id].refusal.set && p.peers[id].refusal.at < before
+func (p *Pacemaker) RefusedBefore(id wire.ReplicaID, before Instant) bool {
+	return p.peers[id].refusal.set && p.peers[id].refusal.at.Before(before)
 }
 
 // Expire forgets such REFUSEs, and who has named which client.
-func (p *Pacemaker) Expire(before int64) {
+func (p *Pacemaker) Expire(before Instant) {
 	for i := range p.peers {
-		if p.peers[i].refusal.at < before {
+		if p.peers[i].refusal.at.Before(before) {
 			p.peers[i].refusal = refusal{}
 		}
 	}

@@ -18,9 +18,9 @@ const (
 // stray is another replica that asked for the view after mine.
 type stray struct {
 	view    wire.View
-	since   int64 // when its VIEW-CHANGE was first seen
+	since   Instant // when its VIEW-CHANGE was first seen
 	follows int
-	again   int64 // when it may be followed next
+	again   Instant // when it may be followed next
 }
 
 // CheckTurn advises a primary that is unable to serve to leave its view. The others follow at once.
@@ -49,8 +49,8 @@ func (p *Pacemaker) CheckStrays() Advice {
 			return Advice{Leave: PrimaryLeft}
 		case other.Rejoined:
 			return Advice{Leave: Rejoining, Readmit: 1 << id}
-		case at.Now-s.since >= StrayPatience*p.cfg.Timeout && at.Now >= s.again:
-			s.again = at.Now + strayInterval*p.cfg.Timeout<<min(s.follows, strayDoublings)
+		case at.Now.Sub(s.since) >= StrayPatience*p.cfg.Timeout && !at.Now.Before(s.again):
+			s.again = at.Now.Add(strayInterval * p.cfg.Timeout << min(s.follows, strayDoublings))
 			s.follows++
 			return Advice{Leave: Stray}
 		}
