@@ -81,7 +81,7 @@ func (a *call) trust() time.Duration {
 	c := a.client
 	first := tooLong
 	if usual := c.bulk.usual(); usual > 0 {
-		first = usual * time.Duration(len(c.replicas))
+		first = min(usual*time.Duration(len(c.replicas)), tooLong) // a slow reader raises what is usual
 	}
 	return first << min(a.resent, 10)
 }

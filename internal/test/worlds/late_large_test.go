@@ -11,8 +11,9 @@ import (
 
 // These tests look for the longest delay of large requests with which a primary stays in office.
 
-// slowReadReaches is a delay that a primary achieves by reading slowly. It is no upper bound.
-const slowReadReaches = 9 * time.Second
+// slowReadMost is the manual's bound for a primary that reads slowly: 10 s, the client's next look,
+// and then the delay of a late proposal.
+const slowReadMost = 13 * time.Second
 
 // creep repeats one call beside a primary that first raises the client's timeout to its maximum.
 // delay then makes the primary slower before each call, until it returns false or the view ends.
@@ -63,18 +64,17 @@ func TestAPrimaryThatProposesEverLaterIsReplacedAtTheBound(t *testing.T) {
 }
 
 // The client does not repeat a request while its bytes are leaving, for four times as long as such
-// requests have lately taken. So no timer runs at the backups. docs/security.md states this gap.
-func TestAPrimaryThatReadsEverMoreSlowlyExceedsTheBound(t *testing.T) {
+// requests have lately taken, but 10 s at most. Until then no timer runs at the backups.
+func TestAPrimaryThatReadsEverMoreSlowlyMeetsTheBound(t *testing.T) {
 	tier.Long(t)
 	reading := 400 * time.Millisecond
-	added, replaced := creep(t, largestWrite, func(p *slyPrimary) bool {
-		last := reading == slowReadReaches
-		reading = min(reading+reading/5, slowReadReaches)
+	added, _ := creep(t, largestWrite, func(p *slyPrimary) bool {
+		reading += reading / 5
 		p.delayProposals(0)
 		p.readSlowly(fsstate.IOMax, reading)
-		return !last
+		return reading < 3*slowReadMost
 	})
-	if replaced || added < slowReadReaches*7/8 {
-		t.Errorf("the manual says that the primary reaches %v and stays", slowReadReaches)
+	if added > slowReadMost || added < slowReadMost*3/4 {
+		t.Errorf("the manual's bound is %v", slowReadMost)
 	}
 }

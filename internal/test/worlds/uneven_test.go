@@ -16,8 +16,16 @@ import (
 // the limits. At last the correct replicas execute their logs again, under other settings still.
 func TestReplicasWithTheirOwnSettingsReachOneRoot(t *testing.T) {
 	tier.Check(t)
-	first := tier.Seed(t, 1)
-	for seed := first; seed < first+tier.Daily[uint64](8, 100); seed++ {
+	attackUnevenWorlds(t, tier.Seed(t, 1), 6)
+}
+
+func TestMoreReplicasWithTheirOwnSettingsReachOneRoot(t *testing.T) {
+	tier.Long(t)
+	attackUnevenWorlds(t, tier.Seed(t, 1)+6, tier.Stretch[uint64](60, 600))
+}
+
+func attackUnevenWorlds(t *testing.T, first, count uint64) {
+	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			world.Run(t, world.Options{Seed: seed, Empty: true, Even: true, Gateways: []string{}, Clients: []string{"user", "faulty"}}, attackUnevenReplicas)
 		})
