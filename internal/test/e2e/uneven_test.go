@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/fsop"
@@ -92,9 +93,11 @@ func attackMixedReleases(t *testing.T, commit string, seed uint64) {
 		return dir.Attr.Nlink > 2 || user.Stats().View > attack.View
 	})
 
-	create("attacked")
+	// A group with two states gives no result, and the comparison says why.
+	_, err = world.Call[*fsop.CreateResult](kit.Within(t, time.Minute), user, &fsop.Create{Dir: root.Object, Name: "attacked"})
 	stop()
 	c.AwaitEqualRoots(c.dir, lead)
+	c.must(err)
 	for id, r := range c.running {
 		kit.MustNotDiverge(t, fmt.Sprint("replica ", id), r.Output.String())
 	}
