@@ -262,3 +262,23 @@ func TestACertificateIsCheckedInEveryPart(t *testing.T) {
 		}
 	})
 }
+
+// markingToy leaves its mark in the last slot that it may use, as a mirror might.
+type markingToy struct{ *replica.Toy }
+
+func (markingToy) Mark(_ wire.ClientID, slots int, order func(wire.Slot) (uint64, error)) error {
+	_, err := order(wire.Slot(slots - 1))
+	return err
+}
+
+func TestACopyMarksOnlySlotsThatTheReplicasServe(t *testing.T) {
+	world.Run(t, toys(config.Memory, 16), func(t *testing.T, w *world.World) {
+		raised := *w.Cluster
+		raised.Tunables.ClientSlots *= 2
+		_, err := transfer.Copy(w.Context(), transfer.CopyOptions{
+			Cluster: &raised, Keys: w.Keyring(w.Identity("backup")), Dial: w.Dial, Log: slog.New(slog.DiscardHandler),
+			Service: markingToy{replica.NewToy()}, Probe: []byte("get k"),
+		})
+		w.Must(err)
+	})
+}

@@ -33,8 +33,12 @@ type clearance struct {
 func (c *Client) abandon(s *slot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.abandoned.slots[s] == nil {
-		c.abandoned.slots[s] = &clearance{done: make(chan struct{})}
+	c.abandoned.add(s)
+}
+
+func (a *abandoned) add(s *slot) {
+	if a.slots[s] == nil {
+		a.slots[s] = &clearance{done: make(chan struct{})}
 	}
 }
 

@@ -131,7 +131,7 @@ func (c *Client) unclearSlot() *slot {
 	h.Lock()
 	defer h.Unlock()
 	if id, found := h.UnclearSlot(); found {
-		return c.slots[id]
+		return c.slotAt(id)
 	}
 	return nil
 }

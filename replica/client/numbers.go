@@ -52,7 +52,7 @@ func (c *Client) learnNumber(ctx context.Context) error {
 			return err
 		}
 	}
-	c.limitSlots(asked.slotsServed())
+	asked.adoptSlots(s)
 	c.begun.Store(true)
 	return nil
 }

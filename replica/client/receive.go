@@ -17,7 +17,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		c.hearOfLease(v.Message().(wire.Sent))
 		return
 	}
-	if m, ok := v.Message().(*wire.Reading); ok && int64(m.Slot) < int64(len(c.slots)) {
+	if m, ok := v.Message().(*wire.Reading); ok && c.slotAt(m.Slot) != nil {
 		c.hearReading(m)
 		return
 	}
@@ -30,7 +30,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 		return
 	}
 	r, ok := v.Message().(*wire.Reply)
-	if !ok || r.Client != c.cfg.ID || int64(r.Slot) >= int64(len(c.slots)) {
+	if !ok || r.Client != c.cfg.ID || c.slotAt(r.Slot) == nil {
 		c.counters.faulty(from)
 		return
 	}
@@ -42,7 +42,7 @@ func (c *membership) receive(from wire.Principal, frame []byte) {
 	if r.Recall != 0 || r.Recalls != 0 {
 		c.hearOfLease(r)
 	}
-	c.count(c.slots[r.Slot], r)
+	c.count(c.slotAt(r.Slot), r)
 }
 
 // count adds a reply to its call, and completes the call if that makes a quorum.

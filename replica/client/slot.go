@@ -51,10 +51,12 @@ func newSlot(id wire.Slot, in *membership, floor uint64, numbers wire.Numbers, t
 
 // eachSlot passes one slot after the other to use, under its lock.
 func (c *Client) eachSlot(use func(*slot)) {
-	for _, s := range c.slots {
-		s.mu.Lock()
-		use(s)
-		s.mu.Unlock()
+	for _, slots := range [...][]*slot{c.slots, *c.added.Load()} {
+		for _, s := range slots {
+			s.mu.Lock()
+			use(s)
+			s.mu.Unlock()
+		}
 	}
 }
 

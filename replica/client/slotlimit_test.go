@@ -35,7 +35,7 @@ func TestAClientUsesTheSlotsThatTheReplicasName(t *testing.T) {
 				client := g.connect(func(cfg *Config) { cfg.Slots = own })
 				for id, count := range c.told {
 					from := wire.ReplicaID(id)
-					client.Receive(authtest.Replica(from), wire.Encode(&wire.Slots{Replica: from, Count: count}))
+					client.Receive(authtest.Replica(from), wire.Encode(&wire.Slots{Replica: from, Served: count}))
 				}
 				var calls sync.WaitGroup
 				for range 2 * own {
@@ -53,4 +53,22 @@ func TestAClientUsesTheSlotsThatTheReplicasName(t *testing.T) {
 			})
 		})
 	}
+}
+
+// An earlier process may have had more slots. A liar cannot add any.
+func TestABarrierClearsTheSlotsThatTheReplicasHaveUsed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		client := g.connect(func(cfg *Config) { cfg.Slots = 2 })
+		for id, used := range []uint32{1000, 9, 9} {
+			from := wire.ReplicaID(id)
+			client.Receive(authtest.Replica(from), wire.Encode(&wire.Slots{Replica: from, Served: 1000, Used: used}))
+		}
+		kit.Must(t, client.Barrier(t.Context()))
+		g.change(func() {
+			if s := client.Stats(); len(g.last) != 9 || s.Slots != 2 || s.InFlight != 0 {
+				t.Errorf("%d slots are cleared; the client has %d, and %d in use", len(g.last), s.Slots, s.InFlight)
+			}
+		})
+	})
 }

@@ -12,7 +12,7 @@ import (
 
 // hearReading notes that a replica is reading for a call.
 func (c *membership) hearReading(m *wire.Reading) {
-	s := c.slots[m.Slot]
+	s := c.slotAt(m.Slot)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.in == c.id && s.open && s.number == m.Number {

@@ -11,6 +11,7 @@ import (
 type Stats struct {
 	View     wire.View
 	Slots    int // maximum of calls in flight
+	Served   int // slots that the replicas have said they serve; 0: unknown
 	InFlight int // calls with a slot
 	Waiting  int // calls waiting for a slot
 
@@ -65,6 +66,7 @@ func (c *Client) Stats() Stats {
 	s.View = m.views.current()
 	s.Waiting = int(c.waiting.Load())
 	s.Slots = c.usableSlots()
+	s.Served = int(c.served.Load())
 	s.InFlight = c.inFlight()
 	s.Avoided = m.repliers.Avoided() + m.carriers.Avoided() + m.talkers.Avoided()
 	c.eachSlot(func(one *slot) { s.LastNumber = max(s.LastNumber, one.number) })

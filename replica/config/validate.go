@@ -105,7 +105,7 @@ func (t *Tunables) validate(v *validation) {
 	inRange(v, "tunables.view_change_timeout_ms", t.ViewChangeTimeoutMS, 10, 600_000)
 	inRange(v, "tunables.request_timeout_ms", t.RequestTimeoutMS, 5, 600_000)
 	inRange(v, "tunables.clock_skew_ms", t.ClockSkewMS, 10, 86_400_000)
-	inRange(v, "tunables.client_slots", t.ClientSlots, 1, 4096)
+	inRange(v, "tunables.client_slots", t.ClientSlots, 1, wire.MaxSlots)
 }
 
 // recoverySlotS is the minimum time in seconds for one replica's restart, during which no other restarts.

@@ -9,8 +9,8 @@ import (
 // rejoinState is this replica's own progress in rejoining. rejoin.go has the protocol and its proof,
 // and doubt.go finds the state after a restart.
 //
-// It has three parts, which change only through the methods in this file. The phase says whether the
-// replica may have forgotten votes. While the process runs, it only moves down:
+// It has three parts, whose states change only through the methods in this file. The phase says whether
+// the replica may have forgotten votes. While the process runs, it only moves down:
 //
 //	start in doubt ──▶ phaseEstimating ─────────────────┐
 //	                      │ becomeAwaitingCheckpoint:   │
@@ -31,7 +31,9 @@ import (
 //	         ◀───────────────────────────────────────────────────────
 //	           confirmView: it sends its VIEW-CHANGE; or leaveView
 //
-// The store's status says whether vouchers can end the rejoining (vouchers.go):
+// The store's status says whether vouchers can end the rejoining. These are peers that confirm that
+// the replica has had no other store (vouchers.go); they have nothing to do with the message VOUCH.
+// Recovery sets the first status, with becomeEstimating or resumeQuery:
 //
 //	          markStoreUsed                enterProvisionalView
 //	storeNew ───────────────▶ storeNewUsed ────────────────────▶ storeOld

@@ -8,13 +8,15 @@ import "bfsd/replica/wire"
 // A client cannot move a change to another slot, because its first copy might still execute. So a slot
 // must stay in service once a client may have used it: the replica serves at least the slots up to
 // the highest one in the state's reply table. That number is replicated, and only grows.
+//
+// The client table has a row of that length for each client. So slots from wire.MaxSlots on do not
+// count: a state of release 0.9 can have any that a faulty primary has proposed.
 
-// slotsMax bounds that number, like the largest client_slots. The table has a row of this length for
-// each client, and a state of release 0.9 can have any slot that a faulty primary has proposed.
-const slotsMax = 4096
-
-// Slots returns how many slots of each client take new requests.
-func (c *Core) Slots() int { return c.clients.slots }
+// Slots returns what this replica tells clients of its slots.
+func (c *Core) Slots() *wire.Slots {
+	t := &c.clients
+	return &wire.Slots{Replica: c.me, Served: uint32(t.slots), Used: uint32(min(t.used, t.slots))}
+}
 
 // skips reports whether an ordered request is left out of its batch, as in release 0.8.
 func (c *Core) skips(r *wire.Request, b *batch) bool {

@@ -171,7 +171,11 @@ func (c *copier) lastProbe(ctx context.Context) error {
 	if !ok {
 		return c.probe(ctx)
 	}
-	return t.Mark(c.self, c.cluster.Tunables.ClientSlots, func(slot wire.Slot) (uint64, error) {
+	slots := c.cluster.Tunables.ClientSlots
+	if served := c.Client().Stats().Served; served > 0 {
+		slots = min(slots, served)
+	}
+	return t.Mark(c.self, slots, func(slot wire.Slot) (uint64, error) {
 		if err := c.useSlot(slot); err != nil {
 			return 0, err
 		}

@@ -134,7 +134,7 @@ func (r *Remote) Fetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, 
 
 // receive runs on the link's reader goroutine.
 func (r *Remote) receive(from wire.Principal, frame []byte, in *buffer.Buffer) {
-	if len(frame) > 0 && wire.Kind(frame[0]) == wire.KindReply {
+	if len(frame) > 0 && (wire.Kind(frame[0]) == wire.KindReply || wire.Kind(frame[0]) == wire.KindSlots) {
 		r.Client().Receive(from, frame)
 		return
 	}

@@ -88,7 +88,7 @@ var kinds = [256]struct {
 	KindLease:        {"LEASE", listing(MaxRecalls, plain[Lease](6))},
 	KindTrim:         {"TRIM", plain[Trim](6)},
 	KindUnwatch:      {"UNWATCH", listing(MaxUnwatched, plain[Unwatch](5))},
-	KindSlots:        {"SLOTS", plain[Slots](2)},
+	KindSlots:        {"SLOTS", plain[Slots](3)},
 }
 
 // String returns the message's name as the papers write it.

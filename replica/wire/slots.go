@@ -1,11 +1,15 @@
 package wire
 
-// Slots is SLOTS: the replica takes requests in the slots below Count. It precedes the answer to a
+// Slots is SLOTS: a replica tells a client which slots it serves. It precedes the answer to a
 // LastNumberQuestion.
 type Slots struct {
 	Replica ReplicaID
-	Count   uint32
+	Served  uint32 // the replica takes requests in the slots below this
+	Used    uint32 // of those, the ones below this stay in service, because the state shows their use
 }
+
+// MaxSlots is the largest client_slots.
+const MaxSlots = 4096
 
 // Kind is KindSlots.
 func (*Slots) Kind() Kind { return KindSlots }

@@ -87,14 +87,13 @@ func attackMixedReleases(t *testing.T, commit string, seed uint64) {
 	attack.Listener, err = c.Network.Listen(t.Context(), c.file().Replicas[lead].Peer)
 	c.must(err)
 	stop := attack.Run(t, rng)
+	// A group with two states gives no result, and the comparison below says why.
+	ctx := kit.Within(t, time.Minute)
 	attack.Until("the attack's first directory, or the end of its view", func() bool {
-		dir, err := world.Call[*fsop.GetAttrResult](t.Context(), user, &fsop.GetAttr{Object: root.Object})
-		c.must(err)
-		return dir.Attr.Nlink > 2 || user.Stats().View > attack.View
+		dir, err := world.Call[*fsop.GetAttrResult](ctx, user, &fsop.GetAttr{Object: root.Object})
+		return err != nil || dir.Attr.Nlink > 2 || user.Stats().View > attack.View
 	})
-
-	// A group with two states gives no result, and the comparison says why.
-	_, err = world.Call[*fsop.CreateResult](kit.Within(t, time.Minute), user, &fsop.Create{Dir: root.Object, Name: "attacked"})
+	_, err = world.Call[*fsop.CreateResult](ctx, user, &fsop.Create{Dir: root.Object, Name: "attacked"})
 	stop()
 	c.AwaitEqualRoots(c.dir, lead)
 	c.must(err)
