@@ -31,6 +31,7 @@ const (
 	slothCalls     = 150              // in an episode
 	slothTimeouts  = 16               // that each slow primary may cost
 	slothTolerated = 12 * millisecond // the time of a call with a delay that the others tolerate, without that of disks
+	slothLoads     = 4                // a cold batch takes its time, and backups excuse the primary for three times as long
 	slothRecall    = 3 * millisecond  // the time in which a client lets go of its copy
 )
 
@@ -97,7 +98,7 @@ func (w *world) dawdle() {
 		return
 	}
 	w.noteFault()
-	began, each := w.now, slothCalls/(w.plan.clients*w.plan.slots)
+	began, loading, each := w.now, w.loading, slothCalls/(w.plan.clients*w.plan.slots)
 	w.addOperations(each)
 	w.awaitResults()
 	tolerated := slothTolerated + 3*w.plan.sync
@@ -105,6 +106,7 @@ func (w *world) dawdle() {
 		tolerated += slothRecall
 	}
 	limit := int64(each)*tolerated + slothTimeouts*int64(len(slow))*w.plan.core.ViewChangeTimeout
+	limit += slothLoads * (w.loading - loading) / int64(w.plan.n)
 	if took := w.now - began; took > limit && len(w.plan.traitors) == 0 {
 		w.fail("slow primaries cost too much: %d calls in a row took %d ms, want %d ms at most; %s", each, took/millisecond, limit/millisecond, w.state())
 	}

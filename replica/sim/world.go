@@ -60,6 +60,7 @@ type timeline struct {
 
 	prompt  bool  // service must return in time (patience.go)
 	faultAt int64 // when a fault last began or ended
+	loading int64 // the time in which replicas have loaded pages, all together
 	faults  int   // how often faults began or ended
 	stalled int64 // until then no disk completes a sync that begins now
 	churned bool  // many views changed, so timeouts have doubled
