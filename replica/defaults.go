@@ -21,6 +21,7 @@ type fullService interface {
 	RuledService
 	optional.Placer
 	optional.Routiner
+	optional.Chainer
 	optional.Watchable
 	optional.Meter
 	offers() offers
@@ -60,6 +61,7 @@ type parts struct {
 	memberLister
 	optional.Placer
 	optional.Routiner
+	optional.Chainer
 	optional.Watchable
 	optional.Meter
 }
@@ -83,6 +85,7 @@ func withDefaults(s Service) fullService {
 	c.memberLister, _ = part[MemberService](s, d)
 	c.Placer, _ = part[optional.Placer](s, d)
 	c.Routiner, _ = part[optional.Routiner](s, d)
+	c.Chainer, _ = part[optional.Chainer](s, d)
 	c.Watchable, _ = part[optional.Watchable](s, d)
 	c.Meter, _ = part[optional.Meter](s, d)
 	return c
@@ -120,6 +123,7 @@ func (defaults) Watched(_, _ []byte) []uint64           { return nil }
 func (defaults) KeptResultBytes() int                   { return 0 }
 func (defaults) Work([]byte) int                        { return 0 }
 func (defaults) Routine([]byte) bool                    { return false }
+func (defaults) Follows([]byte) (wire.Slot, uint64)     { return 0, 0 }
 func (defaults) EnterEpoch(uint64, int)                 {}
 func (defaults) Ending() *epoch.Signed                  { return nil }
 func (defaults) KeysVersion() uint64                    { return 0 }

@@ -152,9 +152,9 @@ func TestAChangeWaitsOnlyForEarlierOnesThatConflict(t *testing.T) {
 		{only4, "punch f", "write f", 0, true},
 		{only4, "allocate f", "truncate f", 0, true},
 		{only4, "remove xattr", "set xattr", 0, true},
+		{both, "write f", "write f at 2", 0, true}, // a file's writes keep their order
+		{both, "write f at 2", "write f", 0, true},
 
-		{both, "write f", "write f at 2", givenUp, false},
-		{both, "write f at 2", "write f", givenUp, false},
 		{both, "write f", "write g", givenUp, false},
 		{both, "write f", ">g", givenUp, false},
 		{both, "write f", "read f", givenUp, false},

@@ -51,7 +51,8 @@ func (a *call) endCarrying(brought bool) {
 		if a.lacks == wantResult {
 			took = a.since.Sub(a.ordering) // its replier may be late, too
 		}
-		c.carriers.Took(int(a.only), int64(took-a.usual), int64(noticeable+(patience-1)*a.usual), c.now())
+		late := a.ownDelay(took-a.usual, a.ordering.Add(took))
+		c.carriers.Took(int(a.only), int64(late), int64(noticeable+(patience-1)*a.usual), c.now())
 	}
 	c.carriers.Done(int(a.only), len(a.Op))
 }

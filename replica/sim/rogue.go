@@ -119,7 +119,11 @@ func (r *rogue) next() uint64 {
 func (r *rogue) request(number uint64) *wire.Request {
 	slot := wire.Slot(r.rng.IntN(r.w.plan.slots + 1)) // the last one does not exist
 	flags := []wire.Flags{0, 0, wire.FlagReadOnly, wire.FlagFullReply, wire.FlagReadOnly | wire.FlagFullReply}[r.rng.IntN(5)]
-	return wire.NewRequest(r.id, slot, number, flags, wire.ReplicaID(r.rng.IntN(r.w.plan.n+1)), r.w.scenario.Rogue(r.rng))
+	replier, op := wire.ReplicaID(r.rng.IntN(r.w.plan.n+1)), r.w.scenario.Rogue(r.rng)
+	if r.w.plan.chaining && r.rng.IntN(2) == 0 {
+		op = r.orphan()
+	}
+	return wire.NewRequest(r.id, slot, number, flags, replier, op)
 }
 
 func (r *rogue) valid(number uint64) []byte { return r.convincing(r.request(number), allReplicas) }

@@ -66,6 +66,7 @@ type Stats struct {
 	Episodes           [firstKinds]int64 // by kind: see Episodes. AllEpisodes has further kinds
 	later              [episodeKinds - firstKinds]int64
 	cached             [cacheEvents]int64
+	followers, orphans int64 // requests that name one in flight, and one that does not exist
 	stubs, rereads     int64 // large requests that have left memory; messages that needed them again
 	falseBlames        int64
 	Simulated, Healing int64 // nanoseconds: in all, and from the end of the faults until all pending operations completed
@@ -85,6 +86,8 @@ func (s *Stats) Add(o Stats) {
 	for e, count := range o.cached {
 		s.cached[e] += count
 	}
+	s.followers += o.followers
+	s.orphans += o.orphans
 	s.stubs += o.stubs
 	s.rereads += o.rereads
 	s.falseBlames += o.falseBlames
@@ -106,6 +109,7 @@ func Run(o Options) (Stats, *Failure) {
 			return runRush(o, p)
 		}
 		p.drawLater(stream(o.Seed, streamLater))
+		p.chaining = !o.Siege && o.Seed%chainEvery == 0
 	}
 	timed := p.siege != nil || p.blameless // these compare calls, which must be alike
 	p.core.LeaveGaps = !timed && p.secret>>25%8 > 0

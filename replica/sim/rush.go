@@ -51,6 +51,7 @@ func runRush(o Options, drawn plan) (Stats, *Failure) {
 		p.core.Clients = append(p.core.Clients, wire.ClientID(clientBase+i))
 	}
 	p.beBlameless()
+	p.chaining = o.Seed%chainEvery == 0
 	p.sync = 2 * r.flush
 	p.hashing = span(rng, millisecond, 100*millisecond)
 	p.cold = rng.IntN(4) == 0

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"bfsd/internal/core/chain"
 	"bfsd/internal/core/epoch"
 	"bfsd/replica/client"
 	"bfsd/replica/internal/invariant"
@@ -35,9 +36,10 @@ type user struct {
 	skew     int64    // of its clock
 	used     []uint64 // by slot: its last request number
 	calls    *client.Client
-	follower *follower // nil: it asks the replicas for everything
-	running  *session  // whose call runs at this moment
-	moved    bool      // a call has done something
+	lastLink *chain.Link // of its last change; may be nil
+	follower *follower   // nil: it asks the replicas for everything
+	running  *session    // whose call runs at this moment
+	moved    bool        // a call has done something
 }
 
 func newUser(w *world, id wire.ClientID, seed uint64) *user {
@@ -235,7 +237,8 @@ func (s *session) begin() {
 		s.op, s.isRead = s.workload.Next(s.last)
 	}
 	s.wished = nil
-	s.op = u.pad(s.op)
+	named, link, after := u.follow(s.op)
+	s.op = u.pad(named)
 	value, cached := s.consult()
 	s.at = w.check.invoked(Operation{Client: u.id, Op: s.op, ReadOnly: s.isRead})
 	if cached {
@@ -246,7 +249,7 @@ func (s *session) begin() {
 	s.cancel, s.over = cancel, false
 	s.next, s.stop = iter.Pull(func(yield func(struct{}) bool) {
 		s.yield = yield
-		s.out, s.err = u.calls.Call(ctx, client.Operation{Op: s.op, Labels: u.labels(s.op), ReadOnly: s.isRead})
+		s.out, s.err = u.calls.Call(ctx, client.Operation{Op: s.op, Labels: u.labels(s.op), ReadOnly: s.isRead, Link: link, After: after})
 	})
 	u.wake()
 }

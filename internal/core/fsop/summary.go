@@ -15,7 +15,7 @@ type Summary struct {
 // Summarise reads an encoded operation, which may have an arrival, without allocating. It returns
 // the zero Summary for an envelope that is invalid, or not encoded as by EncodeOp.
 func Summarise(op []byte) Summary {
-	_, op = cutCall(cutPipeline(op, nil))
+	_, op = cutCall(cutPlace(op))
 	if len(op) >= 3 && op[0] == groupsMark {
 		groups := int(binary.BigEndian.Uint16(op[1:]))
 		op = op[min(3+4*groups, len(op)):]

@@ -1,0 +1,40 @@
+package fsstate
+
+import (
+	"testing"
+
+	"bfsd/internal/core/fsop"
+)
+
+// writeBehind is alice's first attempt of a write that needs a size. Equal ones are retransmissions.
+func (w *world) writeBehind(size uint64, args *Write) Status {
+	arrival := AppendArrival(nil, &Arrival{Order: &fsop.Order{Size: size}})
+	_, reply := CutAnswer(w.fs.Execute(AppendOp(arrival, &Op{Cred: alice, Machine: "10.0.0.1", XID: 1, Args: args}), w.now))
+	result, err := DecodeResult(KindWrite, reply)
+	if err != nil {
+		w.Fatal(err)
+	}
+	return result.Code()
+}
+
+func TestAWriteThatComesTooEarlyChangesNothingAndCanBeRepeated(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o644)
+	attributes := func() Attr { return must[*GetAttrResult](w, alice, &GetAttr{Object: file}).Attr }
+	before, second := attributes(), &Write{Object: file, Offset: 2, Data: []byte("cd")}
+	if s := w.writeBehind(2, second); s != fsop.EEARLY || attributes() != before {
+		t.Fatalf("status %v; the file has changed from %+v to %+v", s, before, attributes())
+	}
+	must[Result](w, alice, &Write{Object: file, Data: []byte("ab")})
+	if s := w.writeBehind(2, second); s != OK || attributes().Size != 4 {
+		t.Errorf("the repeated write has the status %v, and leaves %d bytes", s, attributes().Size)
+	}
+}
+
+func TestEarlierLevelsKnowNoOrder(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	w.fs.state.Rules = fsop.RulesOrder - 1
+	if s := w.writeBehind(0, &Write{Object: w.create(alice, w.root(), "f", 0o644), Data: []byte("x")}); s != EBADOP {
+		t.Errorf("status %v", s)
+	}
+}

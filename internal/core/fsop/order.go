@@ -1,0 +1,62 @@
+package fsop
+
+import (
+	"encoding/binary"
+
+	"bfsd/internal/core/chain"
+)
+
+// RulesOrder is the version from which an Arrival may have an Order. A Write stays all or nothing,
+// so caches are not concerned, as with RulesRevoked.
+const RulesOrder Rules = 9
+
+// Order comes with the first attempt of a Write, and keeps it behind the writes that reached its
+// front end before it. A file that is written front to back then never has a hole.
+type Order struct {
+	// Size is the highest end of the unfinished writes below this one. While the file is shorter, the
+	// Write fails with EEARLY. The duplicate-request cache keeps neither that nor a lack of space,
+	// because the front end tries again when the write is the oldest.
+	Size uint64
+	// After is the request that the primary should propose first. That is advice, which makes EEARLY
+	// rare. The backend sets it.
+	After chain.Name
+
+	// Queue and Behind are not encoded. The front end keeps the next write back until the backend has
+	// called Placed for this one, or has ended it. Behind is what Placed got for the last unfinished
+	// write, or nil.
+	Queue  interface{ Placed(place any) }
+	Behind any
+}
+
+// orderMark begins an order, which precedes the rest of its arrival in the place of a pipeline.
+// Size (8), slot (4) and number (8) follow.
+const (
+	orderMark = 0xc5
+	orderLen  = 1 + 8 + 4 + 8
+)
+
+func (o *Order) appendTo(b []byte) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, orderMark), o.Size)
+	b = binary.BigEndian.AppendUint32(b, o.After.Slot)
+	return binary.BigEndian.AppendUint64(b, o.After.Number)
+}
+
+func hasOrder(op []byte) bool { return len(op) >= orderLen && op[0] == orderMark }
+
+func decodeOrder(op []byte) *Order {
+	return &Order{Size: binary.BigEndian.Uint64(op[1:]), After: Follows(op)}
+}
+
+// Follows returns the request after which an encoded operation should execute, if any.
+func Follows(op []byte) chain.Name {
+	if !hasOrder(op) {
+		return chain.Name{}
+	}
+	return chain.Name{Slot: binary.BigEndian.Uint32(op[9:]), Number: binary.BigEndian.Uint64(op[13:])}
+}
+
+// TriedAgain reports whether the front end repeats a Write whose first attempt has this status.
+func TriedAgain(s Status) bool { return LacksSpace(s) || s == EEARLY }
+
+// FirstAttempt reports whether an arrival, which may be nil, belongs to the first attempt of a Write.
+func FirstAttempt(a *Arrival) bool { return a != nil && (a.Order != nil || a.Pipeline != nil) }
