@@ -38,3 +38,24 @@ func TestEarlierLevelsKnowNoOrder(t *testing.T) {
 		t.Errorf("status %v", s)
 	}
 }
+
+func TestOnlyAFilesFirstHoleCanLookLikeSwappedWrites(t *testing.T) {
+	const call = fsop.SwappedPages * PageSize
+	w := newSnapshotWorld(t, Config{})
+	file := w.create(alice, w.root(), "f", 0o644)
+	must[Result](w, alice, &Write{Object: file, Data: make([]byte, 5000)})
+	for _, c := range []struct {
+		offset uint64
+		want   Status
+	}{
+		{5000 + call, fsop.EEARLY},
+		{PageSize + 16*call, fsop.EEARLY}, // the missing write repeats the last page
+		{5100, OK},
+		{5101 + 3*PageSize, OK},
+		{5102 + 3*PageSize + call, OK},
+	} {
+		if s := w.writeBehind(0, &Write{Object: file, Offset: c.offset, Data: []byte("x")}); s != c.want {
+			t.Errorf("a write at %d has the status %v, want %v", c.offset, s, c.want)
+		}
+	}
+}

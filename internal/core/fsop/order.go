@@ -10,6 +10,11 @@ import (
 // so caches are not concerned, as with RulesRevoked.
 const RulesOrder Rules = 9
 
+// SwappedPages tells a write that its client has sent too early from one that is meant to leave a hole.
+// Clients cut their data into equal WRITEs, usually of a multiple of so many pages. So a Write with an
+// Order also fails with EEARLY if it skips such a multiple, in a file that has no hole yet.
+const SwappedPages = 16
+
 // Order comes with the first attempt of a Write, and keeps it behind the writes that reached its
 // front end before it. A file that is written front to back then never has a hole.
 type Order struct {

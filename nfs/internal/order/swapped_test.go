@@ -1,0 +1,75 @@
+package order
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/test/tier"
+)
+
+const callBytes = fsop.SwappedPages * fsop.PageSize
+
+// arrive starts a call that writes the nth part of a file.
+func (q *Queue) arrive(t *testing.T, calls *sync.WaitGroup, d *tightDisk, n int) {
+	w := &fsop.Write{Object: d.file, Offset: uint64(n) * callBytes, Data: bytes.Repeat([]byte("x"), callBytes)}
+	turn := q.data(0, w)
+	calls.Go(func() {
+		defer turn.End()
+		if r, err := turn.Write(t.Context(), w, true, d.attempt); err != nil || r.Code() != fsop.OK {
+			t.Errorf("write %d: %+v, %v", n, r, err)
+		}
+	})
+}
+
+func roomyDisk(rng *rand.Rand) *tightDisk {
+	d := newDisk(rng, fsstate.Config{Rules: fsop.RulesNewest})
+	d.alone = true
+	return d
+}
+
+func TestWritesThatTheClientSwapsLeaveNoHole(t *testing.T) {
+	for round := range uint64(tier.Pick(100, 1000)) {
+		synctest.Test(t, func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(tier.Seed(t, 1), round))
+			d, began := roomyDisk(rng), time.Now()
+			var q Queue
+			var calls sync.WaitGroup
+			for _, n := range rng.Perm(2 + rng.IntN(5)) {
+				q.arrive(t, &calls, d, n)
+				time.Sleep(time.Duration(rng.IntN(3) * rng.IntN(1000))) // simulated, and as long as an attempt
+			}
+			calls.Wait()
+			for _, state := range d.states {
+				if bytes.IndexByte(state, 0) >= 0 {
+					t.Fatalf("round %d: a reader could see a hole", round)
+				}
+			}
+			if took := time.Since(began); took >= swapWait {
+				t.Errorf("round %d takes %v, although every write has come", round, took)
+			}
+		})
+	}
+}
+
+func TestASparseFileWaitsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, began := roomyDisk(rand.New(rand.NewPCG(1, 1))), time.Now()
+		var q Queue
+		var calls sync.WaitGroup
+		for n := 1; n < 16; n += 2 {
+			q.arrive(t, &calls, d, n)
+			if n > 8 {
+				calls.Wait()
+			}
+		}
+		if took := time.Since(began); took < swapWait || took > swapWait+time.Millisecond {
+			t.Errorf("eight holes take %v, want %v", took, swapWait)
+		}
+	})
+}
