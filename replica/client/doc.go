@@ -48,7 +48,8 @@
 // calls (membership.go). One made by Dial learns of that by itself (dialer.go).
 //
 // Client.Barrier ends changes that were given up (barrier.go). A client with more slots than the
-// replicas is told their number, and uses no more (slotlimit.go).
+// replicas is told their number, and uses no more (slotlimit.go). A call may follow another one that
+// is still in flight (chain.go).
 //
 // Start reading at Client.Call (client.go). call.go is the life of one call: its plan says what the
 // call does about whatever it lacks.
