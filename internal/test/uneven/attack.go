@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/core/chain"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
@@ -114,7 +115,11 @@ func (a *attacker) proposal(seq wire.Seq) *wire.PrePrepare {
 	var requests []*wire.Request
 	var inline []bool
 	for range count {
-		requests = append(requests, a.request(slot, args))
+		requests = append(requests, a.request(slot, fsop.EncodeOp(&fsop.Op{Args: args})))
+		inline = append(inline, true)
+	}
+	if count == 1 && a.rng.IntN(2) == 0 {
+		requests = append(requests, a.request(slot, a.orderedOp()))
 		inline = append(inline, true)
 	}
 	choice := binary.BigEndian.AppendUint64(nil, uint64(now.UnixNano()))
@@ -128,9 +133,24 @@ func (a *attacker) write(size int) fsop.Args {
 	return &fsop.Write{Object: a.File, Offset: a.rng.Uint64N(1 << 20), Data: make([]byte, size)}
 }
 
-func (a *attacker) request(slot wire.Slot, args fsop.Args) *wire.Request {
+// orderedOp encodes an operation with an fsop.Order, which earlier releases do not know. The order may
+// come too early, name a request that never comes, precede a kind that has none, or be cut short.
+func (a *attacker) orderedOp() []byte {
+	order := &fsop.Order{
+		Size:  pick[uint64](a.rng, 0, 1<<20, math.MaxUint64),
+		After: chain.Name{Slot: pick[uint32](a.rng, 0, 1, math.MaxUint32), Number: pick(a.rng, 0, a.number, math.MaxUint64)},
+	}
+	op := fsop.AppendArrival(nil, &fsop.Arrival{Order: order})
+	if a.rng.IntN(4) == 0 {
+		op = op[:1+a.rng.IntN(len(op)-1)]
+	}
+	args := pick[fsop.Args](a.rng, a.write(100), a.write(100), &fsop.Allocate{Object: a.File, Length: 1 << 16})
+	return fsop.AppendOp(op, &fsop.Op{Args: args})
+}
+
+func (a *attacker) request(slot wire.Slot, op []byte) *wire.Request {
 	a.number++
-	r := wire.NewRequest(wire.ClientID(a.Client.Principal.ID), slot, a.number, 0, 0, fsop.EncodeOp(&fsop.Op{Args: args}))
+	r := wire.NewRequest(wire.ClientID(a.Client.Principal.ID), slot, a.number, 0, 0, op)
 	kit.Must(a.t, auth.Authenticate(a.client, r, len(a.Files)))
 	return r
 }
