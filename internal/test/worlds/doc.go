@@ -46,10 +46,16 @@
 //   - what a truncation frees can be written again;
 //   - no abandoned append changes what was confirmed later.
 //
+// In half of the worlds of both kinds, a further host uploads files, with many WRITEs of mixed sizes in
+// flight on a narrow uplink (uploader_test.go). It loses its power at random moments, with a gateway of
+// its own or in front of a shared one (uphost_test.go), and resumes from the file's size. Readers on the
+// other hosts follow the file as it grows. All that anybody sees must be a prefix of what was written.
+//
 // Every tenth world is a rush instead: nothing fails, and many programs call at once (rush_test.go).
 //
 // Other tests check how well links are used: a replica fetches a state over a slow line
-// (slowlink_test.go), and gateways write and read much (links_test.go).
+// (slowlink_test.go), and gateways write and read much (links_test.go), also in order
+// (ordercost_test.go).
 //
 // go test runs one fixed seed, and make check 30. make test-long runs 100 from a seed that it draws,
 // so each run meets other worlds.

@@ -204,8 +204,12 @@ func (f *file4) reopen(ctx context.Context, l *slot, claim nfsv4.OpenClaim4) err
 }
 
 func (f *file4) read(ctx context.Context, size int) (data []byte, changed stamp, err error) {
+	return f.readAt(ctx, 0, size)
+}
+
+func (f *file4) readAt(ctx context.Context, offset, size int) (data []byte, changed stamp, err error) {
 	err = f.session.inSlot(ctx, func(l *slot) error {
-		read := &nfsv4.NfsArgop4_OP_READ{Opread: nfsv4.Read4args{Stateid: f.state, Count: uint32(size)}}
+		read := &nfsv4.NfsArgop4_OP_READ{Opread: nfsv4.Read4args{Stateid: f.state, Offset: uint64(offset), Count: uint32(size)}}
 		res, err := f.session.sequence(ctx, l, f.put, read, getMtime)
 		if err != nil {
 			return err
@@ -247,6 +251,16 @@ func (f *file4) writeUnstable(ctx context.Context, offset int, data []byte) (cou
 		return err
 	})
 	return count, after, err
+}
+
+func (f *file4) size(ctx context.Context) (int, error) {
+	ask := &nfsv4.NfsArgop4_OP_GETATTR{Opgetattr: nfsv4.Getattr4args{AttrRequest: []uint32{1 << nfsv4.FATTR4_SIZE}}}
+	res, err := f.session.call(ctx, f.put, ask)
+	if err != nil {
+		return 0, err
+	}
+	got := res[1].(*nfsv4.NfsResop4_OP_GETATTR).Opgetattr.(*nfsv4.Getattr4res_NFS4_OK)
+	return int(xdr.NewDecoder(got.Resok4.ObjAttributes.AttrVals).Uint64()), nil
 }
 
 func (f *file4) truncate(ctx context.Context) error {

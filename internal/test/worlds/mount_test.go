@@ -30,12 +30,14 @@ type mount interface {
 	reorderings() int64
 }
 
-// openFile reads and writes the beginning of a file. Only writeAt is safe for concurrent use.
+// openFile reads and writes a file, by default its beginning. Only writeAt is safe for concurrent use.
 type openFile interface {
 	read(ctx context.Context, size int) (data []byte, changed stamp, err error)
+	readAt(ctx context.Context, offset, size int) (data []byte, changed stamp, err error)
 	write(ctx context.Context, data []byte) (before, after stamp, err error)
 	// writeAt is one WRITE, whose count may be short.
 	writeAt(ctx context.Context, offset int, data []byte) (count int, err error)
+	size(ctx context.Context) (int, error)
 	truncate(ctx context.Context) error
 	close(ctx context.Context) error
 }
@@ -163,7 +165,11 @@ type file3 struct {
 }
 
 func (f file3) read(ctx context.Context, size int) ([]byte, stamp, error) {
-	res, err := f.client.Read(ctx, f.handle, 0, uint32(size))
+	return f.readAt(ctx, 0, size)
+}
+
+func (f file3) readAt(ctx context.Context, offset, size int) ([]byte, stamp, error) {
+	res, err := f.client.Read(ctx, f.handle, uint64(offset), uint32(size))
 	if err != nil {
 		return nil, untold, err
 	}
@@ -184,6 +190,14 @@ func (f file3) writeAt(ctx context.Context, offset int, data []byte) (int, error
 		return 0, err
 	}
 	return int(res.Count), nil
+}
+
+func (f file3) size(ctx context.Context) (int, error) {
+	res, err := f.client.GetAttr(ctx, f.handle)
+	if err != nil {
+		return 0, err
+	}
+	return int(res.Attr.Size), nil
 }
 
 func (f file3) truncate(ctx context.Context) error {

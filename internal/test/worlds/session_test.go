@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -39,6 +40,8 @@ const (
 // Channels guard what is held during a call, because waiting for a mutex stops simulated time.
 type session struct {
 	gateway   *world.Gateway
+	owner     nfsv4.ClientOwner4
+	dial      func(context.Context) (net.Conn, error)
 	turn      chan struct{} // has one token: its holder may take slots
 	slots     chan *slot    // the idle ones
 	restarted atomic.Bool   // the next call must make a new session first
@@ -64,8 +67,12 @@ func (r refusal) Error() string { return nfsv4.Nfsstat4_name[nfsv4.Nfsstat4(r)] 
 
 func refused(err error, status nfsv4.Nfsstat4) bool { return errors.Is(err, refusal(status)) }
 
+// newSession returns that of the client on the gateway's machine. Before the first call, another
+// client may replace owner and dial.
 func newSession(g *world.Gateway) *session {
 	s := &session{gateway: g, turn: make(chan struct{}, 1), slots: make(chan *slot, sessionSlots), trap: make(chan func())}
+	s.owner = nfsv4.ClientOwner4{CoVerifier: [8]byte{1}, CoOwnerid: []byte(g.Name)}
+	s.dial = func(ctx context.Context) (net.Conn, error) { return g.Machine.Start().Dial(ctx, g.NFS) }
 	s.turn <- struct{}{}
 	for number := range uint32(sessionSlots) {
 		s.slots <- &slot{number: number}
@@ -148,7 +155,7 @@ func (s *session) recover(ctx context.Context) error {
 // create is EXCHANGE_ID and CREATE_SESSION.
 func (s *session) create(ctx context.Context) error {
 	res, err := s.compound(ctx, &nfsv4.NfsArgop4_OP_EXCHANGE_ID{OpexchangeId: nfsv4.ExchangeId4args{
-		EiaClientowner:  nfsv4.ClientOwner4{CoVerifier: [8]byte{1}, CoOwnerid: []byte(s.gateway.Name)},
+		EiaClientowner:  s.owner,
 		EiaStateProtect: &nfsv4.StateProtect4A_SP4_NONE{},
 	}})
 	if err != nil {
@@ -156,7 +163,7 @@ func (s *session) create(ctx context.Context) error {
 	}
 	client := res[0].(*nfsv4.NfsResop4_OP_EXCHANGE_ID).OpexchangeId.(*nfsv4.ExchangeId4res_NFS4_OK).EirResok4
 	channel := nfsv4.ChannelAttrs4{
-		CaMaxrequestsize: 1 << 20, CaMaxresponsesize: 1 << 20, CaMaxresponsesizeCached: 4096, CaMaxoperations: 16, CaMaxrequests: sessionSlots,
+		CaMaxrequestsize: largeCall + 1024, CaMaxresponsesize: 1 << 20, CaMaxresponsesizeCached: 4096, CaMaxoperations: 16, CaMaxrequests: sessionSlots,
 	}
 	err = whileDelayed(ctx, func() error {
 		res, err = s.compound(ctx, &nfsv4.NfsArgop4_OP_CREATE_SESSION{OpcreateSession: nfsv4.CreateSession4args{
@@ -310,7 +317,7 @@ func (s *session) connect(ctx context.Context) (*rpc.Client, error) {
 		return conn, nil
 	}
 	defer s.disorders.Add(1)
-	nc, err := s.gateway.Machine.Start().Dial(ctx, s.gateway.NFS)
+	nc, err := s.dial(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package worlds
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
@@ -63,6 +64,9 @@ func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts) {
 		w.troubleBackup(fork(rng))
 	}
 	restorePrimary()
+	if uploads(w.Options.Seed) {
+		users.add(rand.New(rand.NewPCG(w.Options.Seed, 4)), uploadPause, team.uploading(w.newUploader(teamUID)))
+	}
 	users.runThroughFaults(rng, appender.checkBy)
 	if w.T.Failed() { // a user has stopped in the middle of a job
 		return
@@ -104,6 +108,26 @@ func (t *team) inTurn(ctx context.Context, weight int64, job func() error) error
 	}
 	defer t.turns.Release(weight)
 	return job()
+}
+
+// uploading returns the step of an uploader whose file often does not fit. It works alone, because
+// it rightly leaves a hole if somebody frees space after a refusal.
+func (t *team) uploading(u *uploader) func(context.Context, *rand.Rand) error {
+	u.refused = t.limit.refusesWrite
+	return func(ctx context.Context, rng *rand.Rand) error {
+		if u.left == 0 {
+			return nil
+		}
+		return t.inTurn(ctx, alone, func() error {
+			if err := t.limit.leave(ctx, world.Span(rng, uploadMax/32, uploadMax)); err != nil {
+				return err
+			}
+			if err := u.step(ctx, rng); err != nil {
+				return fmt.Errorf("at %s: %w", t.limit.kind, err)
+			}
+			return errors.Join(t.clerk.operator.finishUpkeep(ctx), t.limit.leave(ctx, drawSpace(rng)))
+		})
+	}
 }
 
 // tidy does what people do when space ends.

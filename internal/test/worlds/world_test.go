@@ -37,7 +37,7 @@ func fork(rng *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(rng.Uint64(),
 func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	w, rng := new(life), rand.New(rand.NewPCG(seed, 0))
 	w.layout = drawLayout(seed)
-	o := world.Options{Seed: seed, Stopped: true, Node: w.configure}
+	o := world.Options{Seed: seed, Clients: []string{"user", uploaderKey}, Stopped: true, Node: w.configure}
 	switch {
 	case seed%31 == 14: // they cost three times as much
 		o.Replicas = 7
@@ -45,7 +45,7 @@ func live(t *testing.T, seed uint64, run func(*life, *rand.Rand)) {
 	case seed%13 == 5:
 		o.Crowded = true
 	case seed%13 == 8:
-		o.Gateways, o.Clients = []string{"a", "b", "user"}, []string{}
+		o.Gateways, o.Clients = []string{"a", "b", "user"}, []string{uploaderKey}
 	}
 	if seed%3 != 1 { // more happens in a second than with the defaults
 		o.Cluster = func(c *config.Cluster) {
@@ -133,6 +133,9 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	impatient := rand.New(rand.NewPCG(w.Options.Seed, 2))
 	quitter := w.newQuitter(w.Gateways[impatient.IntN(len(w.Gateways))], "counter")
 	users.add(impatient, 500*time.Millisecond, quitter.step)
+	if uploads(w.Options.Seed) {
+		users.add(rand.New(rand.NewPCG(w.Options.Seed, 4)), uploadPause, w.newUploader(0).step)
+	}
 	users.runThroughFaults(rng, registers.readAll)
 	w.Must(streamer.check(w.Context(), w.mounts[0], len(streamer.content)))
 	w.Must(clerk.verify(w.Context()))

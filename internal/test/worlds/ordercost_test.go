@@ -1,0 +1,129 @@
+package worlds
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"bfsd/internal/core/defence"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/server/fsservice"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica"
+	"bfsd/replica/wire"
+)
+
+// orderedLoad is a test in which a gateway writes files front to back, over links of a gigabit.
+type orderedLoad struct {
+	name              string
+	call, size, files int
+	change            func(*world.World) // of the network; may be nil
+	loses             bool               // requests, which must be repeated
+	least             float64            // MB/s
+}
+
+// The state would keep the order alone, by refusing writes. The primary and the client see to it that
+// it need not, and that a lost request delays those behind it only once.
+func TestWritesInOrderCostLittle(t *testing.T) {
+	tier.Check(t)
+	const size = 24 * largeCall
+	distant := func(w *world.World) {
+		setLines(w, w.Replicas[2].Machine, func(l *simnet.Line) { l.Delay = 20 * time.Millisecond })
+	}
+	narrow := func(w *world.World) { w.Replicas[2].Machine.Limit(gigabit/10, gigabit/10) }
+	for _, l := range []orderedLoad{
+		{name: "calls of 1 MiB", call: largeCall, size: size, files: 1, least: 50},
+		{name: "calls of 64 KiB", call: 64 << 10, size: 4 << 20, files: 1, least: 50},
+		{name: "calls of 8 KiB", call: 8 << 10, size: 1 << 20, files: 1, least: 20},
+		{name: "short tails", call: largeCall, size: 3*largeCall + 5000, files: 6, least: 45},
+		{name: "a distant backup", call: largeCall, size: size, files: 1, change: distant, least: 25},
+		{name: "a narrow backup", call: largeCall, size: size, files: 1, change: narrow, least: 24},
+		{name: "a backup is cut off", call: largeCall, size: size, files: 1, change: cutOffSoon(2), loses: true, least: 36},
+		{name: "the primary is cut off", call: largeCall, size: size, files: 1, change: cutOffSoon(0), loses: true, least: 25},
+	} {
+		t.Run(l.name, l.run)
+	}
+}
+
+func cutOffSoon(id int) func(*world.World) {
+	return func(w *world.World) {
+		time.AfterFunc(200*time.Millisecond, func() {
+			setLines(w, w.Replicas[id].Machine, func(l *simnet.Line) { l.Cut = true })
+		})
+	}
+}
+
+// writeCounter counts the writes that a replica executes, also the refused ones.
+type writeCounter struct {
+	*fsservice.Service
+	writes *atomic.Int64
+}
+
+func (c writeCounter) ExecutePaged(client wire.ClientID, op []byte, pages wire.Pages, choice []byte) []byte {
+	if fsop.Summarise(op).Kind == fsop.KindWrite {
+		c.writes.Add(1)
+	}
+	return c.Service.ExecutePaged(client, op, pages, choice)
+}
+
+func (c writeCounter) Execute(client wire.ClientID, op, choice []byte) []byte {
+	return c.ExecutePaged(client, op, wire.Pages{}, choice)
+}
+
+func (l orderedLoad) run(t *testing.T) {
+	var executed atomic.Int64
+	count := func(r *world.Replica, o *replica.Options) {
+		if r.ID == 0 {
+			o.Service = writeCounter{o.Service.(*fsservice.Service), &executed}
+		}
+	}
+	overLinksWith(t, gigabit, count, func(t *testing.T, w *world.World, _ file) {
+		speed := l.measure(w)
+		t.Logf("%.1f MB/s", speed)
+		if speed < l.least {
+			t.Errorf("want %.0f MB/s at least", l.least)
+		}
+		if l.loses {
+			return
+		}
+		w.AwaitEqual()
+		if writes := l.files * ((l.size + l.call - 1) / l.call); executed.Load() != int64(writes) {
+			t.Errorf("%d writes took %d attempts", writes, executed.Load())
+		}
+		if repeated := w.Defences()[defence.Retransmissions]; repeated > 0 {
+			t.Errorf("%d requests were sent again", repeated)
+		}
+	})
+}
+
+// measure returns MB/s.
+func (l orderedLoad) measure(w *world.World) float64 {
+	var files []file
+	for n := range l.files {
+		files = append(files, open(w, 0, fmt.Sprint("file-", n)))
+	}
+	if l.change != nil {
+		l.change(w)
+	}
+	began := time.Now()
+	for _, f := range files {
+		w.Must(l.write(f))
+	}
+	return float64(l.size*l.files) / 1e6 / time.Since(began).Seconds()
+}
+
+func (l orderedLoad) write(f file) error {
+	var calls errgroup.Group
+	calls.SetLimit(programs)
+	ctx, data := f.w.Context(), make([]byte, l.call)
+	for at := 0; at < l.size; at += l.call {
+		calls.Go(func() error { return f.mount.WriteAt(ctx, f.handle, uint64(at), data[:min(l.call, l.size-at)]) })
+		time.Sleep(burstGap)
+	}
+	return calls.Wait()
+}

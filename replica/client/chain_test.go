@@ -1,0 +1,57 @@
+package client
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"bfsd/internal/core/chain"
+	"bfsd/internal/test/kit"
+	"bfsd/replica/wire"
+)
+
+// The primary holds each request that one carrier brings, because the one before it is late.
+func TestACarrierIsNotBlamedForAHeldRequest(t *testing.T) {
+	const unlucky, held = 2, 300 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		g.relays = true
+		c := g.connect(func(cfg *Config) { cfg.Carries = func(wire.Principal) bool { return true } })
+		op := make([]byte, 20_000)
+		for range 9 {
+			mustInvoke(t, c, string(op), false)
+		}
+		var earlier *chain.Link
+		carrier, holds := map[uint64]wire.ReplicaID{}, 0 // by request: the first replica that got it
+		hold := func(to wire.ReplicaID, r *wire.Request) bool {
+			first, known := carrier[r.Number]
+			if !known {
+				carrier[r.Number] = to
+			}
+			if to != 0 || !known || r.Full() {
+				return false
+			}
+			if first != unlucky {
+				earlier.End(time.Now())
+				return false
+			}
+			holds++
+			time.AfterFunc(held, func() {
+				g.mu.Lock()
+				defer g.mu.Unlock()
+				earlier.End(time.Now())
+				g.order(0, r)
+			})
+			return true
+		}
+		for range 18 {
+			link := new(chain.Link)
+			g.change(func() { earlier, g.lose = link, hold })
+			_, err := c.Call(t.Context(), Operation{Op: op, After: link})
+			kit.Must(t, err)
+		}
+		if avoided := c.members.Load().carriers.Avoided(); avoided > 0 || holds == 0 {
+			t.Errorf("after %d held requests, a carrier was avoided %d times", holds, avoided)
+		}
+	})
+}
