@@ -22,7 +22,7 @@ func TestAWriteThatComesTooEarlyChangesNothingAndCanBeRepeated(t *testing.T) {
 	file := w.create(alice, w.root(), "f", 0o644)
 	attributes := func() Attr { return must[*GetAttrResult](w, alice, &GetAttr{Object: file}).Attr }
 	before, second := attributes(), &Write{Object: file, Offset: 2, Data: []byte("cd")}
-	if s := w.writeBehind(2, second); s != fsop.EEARLY || attributes() != before {
+	if s := w.writeBehind(2, second); s != fsop.EORDER || attributes() != before {
 		t.Fatalf("status %v; the file has changed from %+v to %+v", s, before, attributes())
 	}
 	must[Result](w, alice, &Write{Object: file, Data: []byte("ab")})
@@ -48,8 +48,8 @@ func TestOnlyAFilesFirstHoleCanLookLikeSwappedWrites(t *testing.T) {
 		offset uint64
 		want   Status
 	}{
-		{5000 + call, fsop.EEARLY},
-		{PageSize + 16*call, fsop.EEARLY}, // the missing write repeats the last page
+		{5000 + call, fsop.EORDER},
+		{PageSize + 16*call, fsop.EORDER}, // the missing write repeats the last page
 		{5100, OK},
 		{5101 + 3*PageSize, OK},
 		{5102 + 3*PageSize + call, OK},

@@ -43,7 +43,7 @@ var statuses = map[fsstate.Status]nfs3.Status{
 	fsop.ENODATA:         nfs3.ErrServerFault, // and these from operations of version 4.2
 	fsop.E2BIG:           nfs3.ErrServerFault,
 	fsop.ENXIO:           nfs3.ErrServerFault,
-	fsop.EEARLY:          nfs3.ErrServerFault, // package order repeats the write
+	fsop.EORDER:          nfs3.ErrServerFault, // package order repeats the write
 }
 
 // statusFor maps the status of an operation to that of the procedure behind it.

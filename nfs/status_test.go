@@ -54,7 +54,7 @@ func TestStatuses_everyOneIsMapped(t *testing.T) {
 			posix = "NFS3ERR_BAD_COOKIE"
 		case fsstate.EACCES:
 			posix = "NFS3ERR_ACCES"
-		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK, fsstate.ENOTHELD, fsop.ENODATA, fsop.E2BIG, fsop.ENXIO, fsop.EEARLY:
+		case fsstate.EBADOP, fsstate.EAGAIN, fsstate.EDEADLK, fsstate.ENOLCK, fsstate.ENOTHELD, fsop.ENODATA, fsop.E2BIG, fsop.ENXIO, fsop.EORDER:
 			posix = "NFS3ERR_SERVERFAULT"
 		default:
 		}

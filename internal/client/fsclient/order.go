@@ -15,7 +15,7 @@ import (
 // as a sample, and either would make the primary propose it first.
 
 // largeBytes is the size from which a write is a large request. Another setting only makes
-// fsop.EEARLY more frequent.
+// fsop.EORDER more frequent.
 var largeBytes = config.DefaultTunables().LargeRequestBytes
 
 // flight is the request of a write.

@@ -12,17 +12,17 @@ const RulesOrder Rules = 9
 
 // SwappedPages tells a write that its client has sent too early from one that is meant to leave a hole.
 // Clients cut their data into equal WRITEs, usually of a multiple of so many pages. So a Write with an
-// Order also fails with EEARLY if it skips such a multiple, in a file that has no hole yet.
+// Order also fails with EORDER if it skips such a multiple, in a file that has no hole yet.
 const SwappedPages = 16
 
 // Order comes with the first attempt of a Write, and keeps it behind the writes that reached its
 // front end before it. A file that is written front to back then never has a hole.
 type Order struct {
 	// Size is the highest end of the unfinished writes below this one. While the file is shorter, the
-	// Write fails with EEARLY. The duplicate-request cache keeps neither that nor a lack of space,
+	// Write fails with EORDER. The duplicate-request cache keeps neither that nor a lack of space,
 	// because the front end tries again when the write is the oldest.
 	Size uint64
-	// After is the request that the primary should propose first. That is advice, which makes EEARLY
+	// After is the request that the primary should propose first. That is advice, which makes EORDER
 	// rare. The backend sets it.
 	After chain.Name
 
@@ -61,7 +61,7 @@ func Follows(op []byte) chain.Name {
 }
 
 // TriedAgain reports whether the front end repeats a Write whose first attempt has this status.
-func TriedAgain(s Status) bool { return LacksSpace(s) || s == EEARLY }
+func TriedAgain(s Status) bool { return LacksSpace(s) || s == EORDER }
 
 // FirstAttempt reports whether an arrival, which may be nil, belongs to the first attempt of a Write.
 func FirstAttempt(a *Arrival) bool { return a != nil && (a.Order != nil || a.Pipeline != nil) }

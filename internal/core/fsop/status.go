@@ -38,5 +38,5 @@ const (
 	ENODATA    // there is no such extended attribute
 	E2BIG      // the value of an extended attribute is too large
 	ENXIO      // Seek finds nothing
-	EEARLY     // a Write has overtaken one that it should follow: see Order
+	EORDER     // a Write has overtaken one that it should follow: see Order
 )
