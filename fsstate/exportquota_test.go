@@ -48,6 +48,7 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 			t.Fatal("only exported directories have quotas")
 		}
 		refusals := 0
+		truncatedAt := uint64(0) // the highest use before a truncation, to which that file may bring it back
 		for step := range 3000 {
 			pick := func() Handle { return objects[r.IntN(min(len(objects), 3+r.IntN(2)*len(objects)))] }
 			name := func() string { return fmt.Sprint(r.IntN(15)) }
@@ -65,7 +66,11 @@ func TestNobodyExceedsTheQuotaOfAnExport(t *testing.T) {
 			} else if result.Code() == EDQUOT {
 				refusals++
 			}
-			if now := w.fs.view().ExportUse()[1]; now.Bytes > max(mostBytes, before.Bytes) || now.Files > max(mostFiles, before.Files) {
+			now := w.fs.view().ExportUse()[1]
+			if set, ok := a.(*SetAttr); ok && set.Set.Size != nil && now.Bytes < before.Bytes {
+				truncatedAt = max(truncatedAt, before.Bytes)
+			}
+			if now.Bytes > max(mostBytes, before.Bytes, truncatedAt) || now.Files > max(mostFiles, before.Files) {
 				t.Fatalf("seed %d: %T took the export from %+v to %+v", seed, a, before, now)
 			}
 			if step%100 != 0 {

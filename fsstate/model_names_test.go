@@ -1,6 +1,7 @@
 package fsstate
 
 import (
+	"slices"
 	"strings"
 
 	"bfsd/fsstate/internal/layout"
@@ -277,6 +278,17 @@ func (m *model) rename(c Cred, a *Rename) Result {
 	return &RenameResult{Head: Head{Status: s}, From: fromWcc, To: toWcc}
 }
 
+// mname is a name in a directory.
+type mname struct {
+	dir  uint64
+	name string
+}
+
+// without returns a copy, because saved models share the list.
+func without(list []mname, n mname) []mname {
+	return slices.DeleteFunc(slices.Clone(list), func(o mname) bool { return o == n })
+}
+
 func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
 	for _, name := range []string{a.FromName, a.ToName} {
 		if name == "." || name == ".." {
@@ -334,7 +346,10 @@ func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
 		return ENOTEMPTY
 	}
 	kept := m.kept
-	if strings.HasPrefix(a.ToName, ".nfs") {
+	fromHidden, toHidden := strings.HasPrefix(a.FromName, ".nfs"), strings.HasPrefix(a.ToName, ".nfs")
+	target := mname{to.attr.Ino, a.ToName}
+	refills := dst == nil && !fromHidden && slices.Contains(m.vacated, target)
+	if toHidden || refills {
 		kept = 0
 	}
 	if grow := len(a.ToName) - len(a.FromName); dst == nil && grow > 0 && m.used()+uint64(grow) > m.bytesMax-kept {
@@ -342,6 +357,13 @@ func (m *model) tryRename(c Cred, a *Rename, from, to *mnode) Status {
 	}
 	if dst != nil {
 		m.drop(to, dst)
+	}
+	if refills {
+		m.vacated = without(m.vacated, target)
+	}
+	if source := (mname{from.attr.Ino, a.FromName}); m.rules >= fsop.RulesReplace && toHidden && !fromHidden && from == to {
+		m.vacated = append(without(m.vacated, source), source)
+		m.vacated = m.vacated[max(0, len(m.vacated)-128):]
 	}
 	delete(from.entries, a.FromName)
 	to.entries[a.ToName] = src.attr.Ino

@@ -35,7 +35,7 @@ func getQuota(t *testing.T, fs *FS) *GetQuotaResult {
 }
 
 // Users of one file system work side by side, and an operator changes their quotas. Nobody but the superuser exceeds one, and the counts
-// are always those of the files.
+// are always those of the files. From RulesReplace on, a truncated file may bring the use back to what it was.
 func TestNobodyExceedsAQuota(t *testing.T) {
 	tier.Slow(t)
 	for seed := range tier.Pick[uint64](4, 20) {
@@ -46,6 +46,7 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 		}
 		limits := map[uint32]UserQuota{}
 		outcomes := map[string]int{}
+		truncatedAt := map[uint32]uint64{} // each user's highest use before a truncation
 		for step := range 1500 {
 			uid := r.Uint32N(4)
 			cred := Cred{UID: uid, GID: 7}
@@ -88,8 +89,13 @@ func TestNobodyExceedsAQuota(t *testing.T) {
 			now := getQuota(t, fs)
 			for _, u := range now.Users {
 				most := limits[u.UserQuota.UID]
-				if was := ownedIn(before, u.UserQuota.UID); uid != 0 && now.Counted == now.Last && s == OK &&
-					(most.MaxFiles > 0 && u.Files > max(most.MaxFiles, was.Files) || most.MaxBytes > 0 && u.Bytes > max(most.MaxBytes, was.Bytes)) {
+				was := ownedIn(before, u.UserQuota.UID)
+				if set, ok := a.(*SetAttr); ok && set.Set.Size != nil && u.Bytes < was.Bytes && fs.Rules() >= fsop.RulesReplace {
+					truncatedAt[u.UserQuota.UID] = max(truncatedAt[u.UserQuota.UID], was.Bytes)
+				}
+				mostBytes := max(most.MaxBytes, was.Bytes, truncatedAt[u.UserQuota.UID])
+				if uid != 0 && now.Counted == now.Last && s == OK &&
+					((most.MaxFiles > 0 && u.Files > max(most.MaxFiles, was.Files)) || (most.MaxBytes > 0 && u.Bytes > mostBytes)) {
 					t.Fatalf("seed %d, step %d: %T by user %d: %+v, before %+v", seed, step, a, uid, u, was)
 				}
 			}

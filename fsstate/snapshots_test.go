@@ -268,8 +268,8 @@ func TestDeletingSnapshotsFreesAFullFileSystem(t *testing.T) {
 		t.Errorf("%d of %d bytes are free while the removed files are kept", free(), empty)
 	}
 	w.idle(2 * fsop.RemovedFor)
-	if left := w.fs.tree.Reader().Len(); free() != empty || left != pairs+1 {
-		t.Errorf("%d of %d bytes are free; %d pairs are left of %d and the snapshots' head", free(), empty, left, pairs)
+	if left := w.fs.tree.Reader().Len(); free() != empty || left != pairs+2 {
+		t.Errorf("%d of %d bytes are free; %d pairs are left of %d, the snapshots' head and the vacated names", free(), empty, left, pairs)
 	}
 }
 

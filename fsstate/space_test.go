@@ -192,7 +192,7 @@ func TestGrowingBackIsBounded(t *testing.T) {
 		w.fillPages(files[0], 20, "a")
 		w.exhaust(w.create(alice, w.root(), "filler", 0o644))
 		w.truncateTo(old, 0)
-		w.write(alice, old, 0, "b")
+		w.exhaust(old)
 		for round := range 30 { // other files take what a truncation frees
 			w.truncateTo(files[round%3], 0)
 			for i := range 3 {

@@ -26,7 +26,7 @@ func Check(v inodes.View, report layout.Report) {
 	c.totals()
 	c.quotas()
 	c.layers()
-	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: layout.TruncationsKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
+	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: layout.VacatedKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
 }
 
 // checker is a Check in progress. It meets the pairs in key order, so an inode's record comes first.

@@ -178,8 +178,16 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 // QuotaOf returns how much a user owns, and the limits that apply to a caller. The superuser may
 // exceed quotas.
 func (v View) QuotaOf(c *fsop.Cred, uid uint32) layout.Ownership {
+	if fsop.IsRoot(c) {
+		return layout.Ownership{}
+	}
+	return v.userQuota(uid)
+}
+
+// userQuota is QuotaOf for every caller but the superuser.
+func (v View) userQuota(uid uint32) layout.Ownership {
 	q := v.State.quotas
-	if !q.on || q.counting() || fsop.IsRoot(c) {
+	if !q.on || q.counting() {
 		return layout.Ownership{}
 	}
 	o := v.owner(uid)

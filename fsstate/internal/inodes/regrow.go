@@ -5,14 +5,16 @@ import (
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 )
 
 // Many programs save a file by truncating it and writing it anew. On a full file system the
 // truncation may make nothing available: a snapshot holds the pages, or removals have pushed the
 // use beyond the limit. So the state lists the latest such truncations, and lets these files grow
-// back beyond the limit. Quotas still apply.
+// back beyond the limit. The same goes for an owner or an export that is above its quota, each with
+// a list of its own. There a file can only bring the use back to what it was.
 //
-// The list is one pair, oldest first. An entry may outlive its file, whose number is never reused.
+// A list is one pair, oldest first. An entry may outlive its file, whose number is never reused.
 
 const (
 	truncationLen  = 5 * 8
@@ -23,6 +25,8 @@ const (
 	// regrowPart is the fraction of the limit that files may add by growing back. It leaves half
 	// of the margin to allocated files (marginPart).
 	regrowPart = 64
+	// smallFilesPart is the fraction of that which large files leave to small ones.
+	smallFilesPart = 4
 )
 
 type truncation struct {
@@ -30,14 +34,14 @@ type truncation struct {
 	at     uint64 // the state's time
 	used   uint64 // the file's charge before
 	held   uint64 // what snapshots have taken over, in bytes
-	margin uint64 // how far beyond the limit the use may grow, in bytes
+	margin uint64 // how far beyond the limit the use may grow, in bytes; in a quota's list, the use before
 }
 
 func (c *truncation) fields() []*uint64 { return []*uint64{&c.ino, &c.at, &c.used, &c.held, &c.margin} }
 
 // truncations returns the entries that have not expired, and the index of a file's, or -1.
-func (v View) truncations(ino uint64) (list []truncation, index int) {
-	b, _ := v.Get(layout.TruncationsKey)
+func (v View) truncations(key tree.Key, ino uint64) (list []truncation, index int) {
+	b, _ := v.Get(key)
 	for record := range slices.Chunk(b, truncationLen) {
 		var c truncation
 		if layout.ParseNumbers(record, c.fields()...) && uint64(v.State.Last) < c.at+regrowTime {
@@ -60,8 +64,31 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 	}
 	c := truncation{ino: n.Ino, at: uint64(s.Last), used: charge, held: max(s.Used()+lost, use) - use}
 	c.margin = s.regrowMargin(&c, use)
-	list, i := t.View().truncations(n.Ino)
+	t.listTruncation(layout.TruncationsKey, c)
+}
+
+// noteTruncationAboveQuotas lists a file whose owner or export is above its quota. It gets the
+// file's charge before the truncation, which the quotas still count.
+func (t *Table) noteTruncationAboveQuotas(n *Inode, charge uint64) {
+	if t.State.Rules < fsop.RulesReplace || n.Removed || charge == n.Used {
+		return
+	}
+	note := func(key tree.Key, o layout.Ownership) {
+		if o.BytesMax > 0 && o.Bytes > o.BytesMax {
+			t.listTruncation(key, truncation{ino: n.Ino, at: uint64(t.State.Last), used: charge, margin: o.Bytes})
+		}
+	}
+	note(layout.OwnerTruncationsKey, t.View().userQuota(n.UID))
+	note(layout.ExportTruncationsKey, t.View().ExportOwnership(n.Ino))
+}
+
+// listTruncation appends an entry to a list, and merges the file's earlier one into it.
+func (t *Table) listTruncation(key tree.Key, c truncation) {
+	list, i := t.View().truncations(key, c.ino)
 	if i >= 0 {
+		if t.State.Rules >= fsop.RulesReplace { // or the file could borrow the margins of others
+			c.held = max(c.held, list[i].held)
+		}
 		c.used, c.margin = max(c.used, list[i].used), max(c.margin, list[i].margin)
 		list = slices.Delete(list, i, i+1)
 	}
@@ -70,7 +97,7 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 	for _, c := range list[max(0, len(list)-truncationsMax):] {
 		b = layout.AppendNumbers(b, c.fields()...)
 	}
-	t.tree.Put(layout.TruncationsKey, b)
+	t.tree.Put(key, b)
 }
 
 // regrowMargin lets a file that has freed its pages bring the use back to what it was. A small one
@@ -78,12 +105,38 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 func (s *State) regrowMargin(c *truncation, use uint64) uint64 {
 	excess, more := use-min(use, s.Limit()), s.Limit()/regrowPart
 	switch {
+	case c.held > 0 && s.Rules >= fsop.RulesReplace:
+		return max(excess, s.heldMargin(c, use))
 	case c.held > 0:
 		return more
 	case c.used > fsop.SmallFileMax:
 		return excess
 	}
 	return min(excess+more, max(excess, s.Limit()/shrunkPart))
+}
+
+// heldMargin returns the margin for a file whose old contents a snapshot holds. A large file gets
+// none if it cannot grow back within it, because it would only take it from other files.
+func (s *State) heldMargin(c *truncation, use uint64) uint64 {
+	margin := s.Limit() / regrowPart
+	if c.used <= fsop.SmallFileMax {
+		return margin
+	}
+	margin -= margin / smallFilesPart
+	if use+c.held > s.Limit()+margin {
+		return 0
+	}
+	return margin
+}
+
+// exceedsQuota reports whether so many more bytes of a file exceed a quota, unless they only
+// bring the file and the use back to what that quota's list says.
+func (v View) exceedsQuota(key tree.Key, o layout.Ownership, n *Inode, bytes uint64) bool {
+	if !Exceeds(o.Bytes, bytes, o.BytesMax) {
+		return false
+	}
+	list, i := v.truncations(key, n.Ino)
+	return i < 0 || n.Used+bytes > list[i].used || Exceeds(o.Bytes, bytes, list[i].margin)
 }
 
 // mayRegrow reports whether a file may take so many bytes back although they do not fit. kept is
@@ -93,7 +146,7 @@ func (v View) mayRegrow(n *Inode, bytes, kept uint64) bool {
 	if bytes == 0 || !s.FitsLive(bytes) || s.disksHaveShrunk() {
 		return false
 	}
-	list, i := v.truncations(n.Ino)
+	list, i := v.truncations(layout.TruncationsKey, n.Ino)
 	if i < 0 || n.Used+bytes > list[i].used {
 		return false
 	}

@@ -12,8 +12,16 @@ type Ownership struct {
 // QuotasKey is the key of what all users' quotas have in common.
 var QuotasKey = tree.Key{Hi: QuotaTag, Lo: 1 << 32}
 
-// TruncationsKey is the key of the files that may grow back. It is the last of its tag.
-var TruncationsKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 1}
+// The keys of the truncated files that may grow back: beyond the file system's limit, beyond their
+// owner's quota, and beyond their export's.
+var (
+	TruncationsKey       = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 1}
+	OwnerTruncationsKey  = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 2}
+	ExportTruncationsKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 3}
+)
+
+// VacatedKey is the key of the names that open files have lost. It is the last of its tag.
+var VacatedKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 4}
 
 // OwnerKey is the key of a user's ownership.
 func OwnerKey(uid uint32) tree.Key { return tree.Key{Hi: QuotaTag, Lo: uint64(uid)} }

@@ -38,10 +38,13 @@ func (s *Super) Total() uint64 {
 // must work on a full file system too.
 func (s *Super) RoomToRename(n uint64, name string) bool {
 	if s.Rules >= fsop.RulesData && fsop.Silly(name) {
-		return s.Bytes <= s.BytesMax && n <= s.BytesMax-s.Bytes
+		return s.FitsReserve(n)
 	}
 	return s.Fits(n)
 }
+
+// FitsReserve reports whether the live files may take n more bytes if they use the reserve.
+func (s *Super) FitsReserve(n uint64) bool { return s.Bytes <= s.BytesMax && n <= s.BytesMax-s.Bytes }
 
 // LinksMax is the highest link count that subdirectories may give a directory. ext4 and XFS have no
 // limit in practice.

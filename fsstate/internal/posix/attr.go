@@ -34,7 +34,9 @@ func checkAndSet(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.SetAttr
 	if s := maySet(n, c, a); s != fsop.OK || a.Set == (fsop.SetAttrs{Umask: a.Set.Umask}) {
 		return s
 	}
-	if !t.State.RoomToTruncate(n, a.Set.Size) && !t.RoomToPreserve(n.Ino) {
+	// An exclusive CREATE leaves the mode to this call. A snapshot may have come between the two.
+	completes := n.Exclusive && t.State.Rules >= fsop.RulesReplace
+	if !completes && !t.State.RoomToTruncate(n, a.Set.Size) && !t.RoomToPreserve(n.Ino) {
 		return fsop.ENOSPC
 	}
 	if s := t.MaySetLists(c, n, listsAfter(n, &a.Set)); s != fsop.OK {

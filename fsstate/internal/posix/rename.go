@@ -15,6 +15,7 @@ type move struct {
 	to          *inodes.Inode
 	src, dst    victim
 	replaces    bool
+	refills     bool // the new name is vacated: this call completes the replacement of an open file
 }
 
 // Rename executes fsop.Rename.
@@ -60,6 +61,8 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 		if t.View().Reserves(c, m.to, a.ToName) {
 			return fsop.EEXIST
 		}
+		// A file that returns from ".nfs…" replaces nothing, and could do so after each snapshot.
+		m.refills = !fsop.Silly(a.FromName) && t.View().IsVacated(m.to.Ino, a.ToName)
 	default:
 		return s
 	}
@@ -93,10 +96,7 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 			return fsop.EMLINK
 		}
 	}
-	switch from, to := fsop.Silly(a.FromName), fsop.Silly(a.ToName); {
-	case to && !from: // it removes an open file, which must work on a full file system
-	case !t.RoomToPreserve(m.src.n.Ino, m.from.Ino, m.to.Ino),
-		from && !to && t.State.Held > 0 && t.State.Available() == 0: // or that could be repeated after each snapshot
+	if !m.roomForVersions(t) {
 		return fsop.ENOSPC
 	}
 	if m.replaces {
@@ -105,18 +105,45 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 		}
 		return fsop.OK
 	}
-	less, more := inodes.EntryCharge(a.FromName), inodes.EntryCharge(a.ToName)
-	if m.dst.slot == 0 || more > less && !t.State.RoomToRename(more-less, a.ToName) {
+	return m.mayAddName(t, c)
+}
+
+// hides reports whether the rename is how a client removes or replaces an open file.
+func (m *move) hides() bool { return fsop.Silly(m.dst.name) && !fsop.Silly(m.src.name) }
+
+// roomForVersions reports whether snapshots may keep what the rename changes.
+func (m *move) roomForVersions(t *inodes.Table) bool {
+	replaces := m.replaces && t.State.Rules >= fsop.RulesReplace
+	if m.hides() || m.refills || replaces {
+		return true // it removes a file, which must work on a full file system
+	}
+	returns := fsop.Silly(m.src.name) && !fsop.Silly(m.dst.name)
+	if returns && t.State.Held > 0 && t.State.Available() == 0 {
+		return false // or hiding could be repeated after each snapshot
+	}
+	return t.RoomToPreserve(m.src.n.Ino, m.from.Ino, m.to.Ino)
+}
+
+// mayAddName checks space and quotas for a new name that does not exist.
+func (m *move) mayAddName(t *inodes.Table, c *fsop.Cred) fsop.Status {
+	less, more := inodes.EntryCharge(m.src.name), inodes.EntryCharge(m.dst.name)
+	grows := more - min(more, less)
+	fits := grows == 0 || t.State.RoomToRename(grows, m.dst.name) || (m.refills && t.State.FitsReserve(grows))
+	if m.dst.slot == 0 || !fits {
 		return fsop.ENOSPC
 	}
-	if m.to == &m.from && len(a.ToName) <= inodes.SillyMax && fsop.Silly(a.ToName) {
+	if m.to == &m.from && len(m.dst.name) <= inodes.SillyMax && fsop.Silly(m.dst.name) {
 		return fsop.OK
 	}
-	grows := more - min(more, less)
+	// mayName holds for a vacated name, too. The hidden file may stay, so a user could otherwise move
+	// any number of names into a shared directory.
 	if m.to.UID == m.from.UID {
 		more = grows
 	} else if s := mayName(t, c, m.to, &m.src.n, 0); s != fsop.OK {
 		return s
+	}
+	if m.refills {
+		return fsop.OK
 	}
 	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), mayEnter(t, c, m.to, more))
 }
@@ -168,6 +195,12 @@ func performMove(t *inodes.Table, m *move, now fsop.Time) {
 		t.AddEntry(m.to, m.dst.slot, m.dst.name, src.Ino)
 	}
 	t.RemoveEntry(&m.from, m.src.slot, m.src.name)
+	if m.refills {
+		t.ForgetVacated(m.to.Ino, m.dst.name)
+	}
+	if m.hides() && m.to == &m.from && len(m.dst.name) <= inodes.SillyMax {
+		t.NoteVacated(m.from.Ino, m.src.name)
+	}
 	if isDir {
 		m.from.Nlink--
 		m.to.Nlink++
