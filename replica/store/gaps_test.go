@@ -68,7 +68,7 @@ func lostFrom(t *testing.T, fs vfs.FS) string {
 	return lost
 }
 
-// A log file that ends after a whole batch looks complete to Pebble.
+// Pebble misses no log file, and takes one that ends after a whole batch for complete.
 func TestAGapBetweenLogFilesIsNoticed(t *testing.T) {
 	tier.Check(t)
 	fs := vfs.NewMem()
@@ -89,8 +89,9 @@ func TestAGapBetweenLogFilesIsNoticed(t *testing.T) {
 		}
 		for _, end := range ends[name][:len(ends[name])-1] {
 			changed[name] = whole[name][:end]
-			if lost := lostFrom(t, laid(t, changed)); !strings.Contains(lost, "gap") {
-				t.Errorf("with %s cut to %d of %d bytes: %q", name, end, len(whole[name]), lost)
+			var damage *DamageError
+			if _, err := Open(Options{Dir: "store", Durability: Disk, FS: laid(t, changed)}); !errors.As(err, &damage) {
+				t.Errorf("with %s cut to %d of %d bytes: %v", name, end, len(whole[name]), err)
 			}
 		}
 	}

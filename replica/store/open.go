@@ -273,10 +273,9 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	s.options.EnsureDefaults()
 	// A checkpoint written as one batch makes its log file that much longer, and Pebble reuses log files.
 	s.spillAt = min(s.spillAt, int(s.options.MemTableSize/4))
+	// The last run may have had durability os, whatever this one has.
+	s.options.FS = strictLogs{s.options.FS}
 	dropsTorn := o.Durability == OS && !o.ReadOnly
-	if dropsTorn {
-		s.options.FS = strictLogs{s.options.FS}
-	}
 	for torn := 1; ; torn++ {
 		if s.db, err = pebble.Open(s.dir, s.options); err == nil {
 			if o.ReadOnly { // it will never have more memtables
@@ -297,6 +296,9 @@ func (s *Store) openDatabase(o Options, found *findings) (err error) {
 	s.db = nil
 	if !found.database && !found.marked {
 		return err // nothing was there that could be damaged
+	}
+	if !dropsTorn && isTorn(err) {
+		err = fmt.Errorf("%w (after a power cut under durability os, only a start with os repairs the log)", err)
 	}
 	return found.refused(err)
 }
