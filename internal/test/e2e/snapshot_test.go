@@ -180,7 +180,7 @@ func TestAFullFileSystemNamesTheFewestSnapshots(t *testing.T) {
 		run("mkdir papers; for i in 1 2 3 4 5; do head -c 4M /mnt/image >papers/$i; done")
 		u.bfsd("snapshot create before")
 		run("rm -r papers")
-		says(t, u.bfsd("snapshot restore before /papers"), "6 restored, 0 bytes copied")
+		says(t, u.bfsd("snapshot restore before /papers"), "6 restored, 0 bytes copied", "mount that again")
 		run("ls; for i in 1 2 3 4 5; do head -c 4M /mnt/image | cmp - papers/$i; done; rm -r papers")
 		u.bfsd("snapshot delete --all --yes")
 	}
