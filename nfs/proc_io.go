@@ -18,17 +18,25 @@ func read(c *call, a *nfs3.ReadArgs, r *nfs3.ReadRes) {
 	}
 }
 
-// write is WRITE (RFC 1813 §3.3.7). The backend's result means that the data is stable, so the reply is always FILE_SYNC. A call
-// with more than wtmax bytes writes the first wtmax and returns that count.
+// write is WRITE (RFC 1813 §3.3.7). The backend's result means that the data is stable, so the reply is FILE_SYNC, unless
+// the client needs the attributes of a COMMIT (overlaps.go). A call with more than wtmax bytes writes the first wtmax and returns that count.
 func write(c *call, a *nfs3.WriteArgs, r *nfs3.WriteRes) {
 	op := &fsstate.Write{Object: c.handle(a.File), Offset: a.Offset, Data: a.Data[:min(len(a.Data), fsstate.IOMax)]}
+	c.s.overlaps.begin(op.Object)
 	res, status := invoke[*fsstate.WriteResult](c, op)
+	backwards, outdated := c.s.overlaps.end(op, res)
 	*r = nfs3.WriteRes{
 		Status:    status,
 		Wcc:       c.s.wcc(res.Wcc),
 		Count:     res.Count,
 		Committed: nfs3.FileSync,
 		Verf:      c.s.cfg.Verifier,
+	}
+	switch {
+	case backwards && a.Stable == nfs3.Unstable:
+		r.Committed = nfs3.Unstable
+	case backwards && outdated: // the RFC forbids less than the call asks for
+		r.Wcc = nfs3.Wcc{}
 	}
 }
 

@@ -24,8 +24,8 @@ type Config struct {
 	// ClusterID is the file system's id and part of every file handle. All front ends of a cluster share it; they refuse handles
 	// with another id.
 	ClusterID [8]byte
-	// Verifier is the write verifier (RFC 1813 §3.3.7). It is constant for the life of the cluster: WRITE answers FILE_SYNC, so
-	// no client has uncommitted data that a restart could lose.
+	// Verifier is the write verifier (RFC 1813 §3.3.7). It is constant for the life of the cluster: every WRITE is stable, so
+	// no client has data that a restart could lose.
 	Verifier [8]byte
 	// MaxFileSize is reported by FSINFO, in bytes. Default: 2^63−1.
 	MaxFileSize uint64
@@ -76,6 +76,7 @@ type Server struct {
 	removals removals
 	changes  order.Queue
 	listed   listed
+	overlaps overlaps
 	arrivals *arrivals
 	late     lateResults
 	locks    *nlm.Server  // nil if locks are not served
