@@ -10,8 +10,8 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// A handle in a snapshot has the layer's bits in its inode number, so programs take no two versions for one file, and front ends need not know
-// about snapshots. Its generation is mixed with the snapshot's salt: a live handle does not lead to old versions that were in closed
+// A handle in a snapshot has the layer's tag in its inode number (inodes/numbers.go), so programs take no two versions for one file, and front ends
+// need not know about snapshots. Its generation is mixed with the snapshot's salt: a live handle does not lead to old versions that were in closed
 // directories, and a handle goes stale with its snapshot. An operation on such a handle runs on the snapshot's view with the plain handle.
 //
 // A kernel keeps each directory in one place of its tree, and moves it when it meets the handle elsewhere. But a/.snapshot/s/b and
@@ -21,7 +21,7 @@ import (
 // inPast reports whether an operation names an object in a snapshot, or a directory .snapshot.
 func (v reader) inPast(args Args) bool {
 	h := fsop.PastHandle(args)
-	return h != nil && (v.State.Snapshots != nil || v.HasSnapshotDirs() && h.Ino&^fsop.InoLast == inodes.SnapshotDirBits)
+	return h != nil && (v.State.Snapshots != nil || (v.HasSnapshotDirs() && v.State.NamesSnapshotDir(h.Ino)))
 }
 
 // The level is in the highest bits of a generation.
@@ -30,28 +30,28 @@ const (
 	levelMax   = 1<<(64-levelShift) - 1
 )
 
-// PastHandle returns the snapshot's handle of level 0.
-func pastHandle(l *inodes.Layer, plain Handle) Handle { return pastHandleAt(l, plain, 0) }
+// pastHandle returns the snapshot's handle of level 0.
+func (v reader) pastHandle(l *inodes.Layer, plain Handle) Handle { return v.pastHandleAt(l, plain, 0) }
 
-func pastHandleAt(l *inodes.Layer, plain Handle, level uint64) Handle {
+func (v reader) pastHandleAt(l *inodes.Layer, plain Handle, level uint64) Handle {
 	var buf [len(l.Salt) + 8]byte
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(append(buf[:0], l.Salt[:]...), level<<levelShift|plain.Ino))
 	gen := plain.Gen ^ binary.BigEndian.Uint64(sum[:])
 	if level > 0 {
 		gen = level<<levelShift | gen&(1<<levelShift-1)
 	}
-	return Handle{Ino: inodes.LayerBits(l.ID) | plain.Ino, Gen: gen}
+	return Handle{Ino: v.State.NumberIn(l, plain.Ino), Gen: gen}
 }
 
 // pastAttr returns the attributes of an object as the snapshot shows them, at a level if it is a directory.
-func pastAttr(l *inodes.Layer, plain *Attr, level uint64) *Attr {
+func (v reader) pastAttr(l *inodes.Layer, plain *Attr, level uint64) *Attr {
 	if plain == nil {
 		return nil
 	}
 	if plain.Type != TypeDirectory {
 		level = 0
 	}
-	a, h := *plain, pastHandleAt(l, Handle{Ino: plain.Ino, Gen: plain.Gen}, level)
+	a, h := *plain, v.pastHandleAt(l, Handle{Ino: plain.Ino, Gen: plain.Gen}, level)
 	a.Ino, a.Gen = h.Ino, h.Gen
 	return &a
 }
@@ -73,25 +73,28 @@ func (v reader) entry(dir Handle, level uint64, name string, plain *Attr) *Attr 
 	default:
 		level++
 	}
-	return pastAttr(v.Past, plain, level)
+	return v.pastAttr(v.Past, plain, level)
 }
 
 // enter returns the view that a handle belongs to, and the plain handle. For a directory .snapshot these are the live view and the directory
 // that it is in.
 func (v reader) enter(h Handle) (in reader, plain Handle, s Status) {
 	var n inodes.Inode
-	if h.Ino&^fsop.InoLast == inodes.SnapshotDirBits {
-		if plain = (Handle{Ino: h.Ino & fsop.InoLast, Gen: h.Gen ^ v.SnapshotDirSalt()}); !v.HasSnapshotDirs() || v.LoadDir(plain, &n) != OK {
+	ino := v.State.LiveNumber(h.Ino)
+	if v.State.NamesSnapshotDir(h.Ino) {
+		plain = Handle{Ino: ino, Gen: h.Gen ^ v.SnapshotDirSalt()}
+		if !v.HasSnapshotDirs() || v.LoadDir(plain, &n) != OK {
 			return v, plain, ESTALE
 		}
 		return v, plain, OK
 	}
-	l := v.State.Snapshots.Find(func(l *inodes.Layer) bool { return inodes.LayerBits(l.ID) == h.Ino&^fsop.InoLast })
-	if l == nil || !v.Of(l).Inode(h.Ino&fsop.InoLast, &n) {
+	l := v.State.Snapshots.Find(func(l *inodes.Layer) bool { return v.State.NumberIn(l, ino) == h.Ino })
+	if l == nil || !v.Of(l).Inode(ino, &n) {
 		return v, plain, ESTALE
 	}
 	leveled := n.Type == TypeDirectory && v.State.Rules >= fsop.RulesRestore
-	if plain = n.Handle(); h != pastHandle(l, plain) && (!leveled || h != pastHandleAt(l, plain, h.Gen>>levelShift)) {
+	plain = n.Handle()
+	if h != v.pastHandle(l, plain) && (!leveled || h != v.pastHandleAt(l, plain, h.Gen>>levelShift)) {
 		return v, plain, ESTALE
 	}
 	return reader{v.Of(l), v.members, v.head}, plain, OK
@@ -137,16 +140,16 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 		return v.querySnapshotDir(who, op, h)
 	}
 	l, level := in.Past, uint64(0)
-	if given := *fsop.PastHandle(op.Args); given != pastHandle(l, h) {
+	if given := *fsop.PastHandle(op.Args); given != v.pastHandle(l, h) {
 		level = given.Gen >> levelShift
 	}
 	ask := func(plain Args) Result { return in.result(who, &Op{Cred: op.Cred, Args: plain}) }
 	switch a := op.Args.(type) {
 	case *GetAttr:
-		return &GetAttrResult{Attr: *pastAttr(l, &posix.GetAttr(in.View, &GetAttr{Object: h}).Attr, level)}
+		return &GetAttrResult{Attr: *v.pastAttr(l, &posix.GetAttr(in.View, &GetAttr{Object: h}).Attr, level)}
 	case *Lookup:
 		r := ask(&Lookup{Dir: h, Name: a.Name}).(*LookupResult)
-		switch r.Attr, r.Dir = in.entry(h, level, a.Name, r.Attr), pastAttr(l, r.Dir, level); {
+		switch r.Attr, r.Dir = in.entry(h, level, a.Name, r.Attr), v.pastAttr(l, r.Dir, level); {
 		case r.Status != OK:
 		case r.Attr != nil:
 			r.Object = Handle{Ino: r.Attr.Ino, Gen: r.Attr.Gen}
@@ -158,15 +161,15 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 		return r
 	case *Access:
 		r := ask(&Access{Object: h, Mask: a.Mask}).(*AccessResult)
-		r.Attr, r.Granted = pastAttr(l, r.Attr, level), r.Granted&^v.withheld(r.Attr)
+		r.Attr, r.Granted = v.pastAttr(l, r.Attr, level), r.Granted&^v.withheld(r.Attr)
 		return r
 	case *ReadLink:
 		r := ask(&ReadLink{Object: h}).(*ReadLinkResult)
-		r.Attr = pastAttr(l, r.Attr, level)
+		r.Attr = v.pastAttr(l, r.Attr, level)
 		return r
 	case *Read:
 		r := ask(&Read{Object: h, Offset: a.Offset, Count: a.Count}).(*ReadResult)
-		r.Attr = pastAttr(l, r.Attr, level)
+		r.Attr = v.pastAttr(l, r.Attr, level)
 		return r
 	case *ReadDir:
 		plain := *a
@@ -178,12 +181,12 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 		return ask(&GetXattr{Object: h, Name: a.Name})
 	case *fsop.GetACL:
 		r := ask(&fsop.GetACL{Object: h}).(*fsop.GetACLResult)
-		r.Attr = pastAttr(l, r.Attr, level)
+		r.Attr = v.pastAttr(l, r.Attr, level)
 		return r
 	case *ListXattrs:
 		return ask(&ListXattrs{Object: h})
 	case *StatFS:
-		return v.statSnapshots(pastAttr(l, &posix.GetAttr(in.View, &GetAttr{Object: h}).Attr, level))
+		return v.statSnapshots(v.pastAttr(l, &posix.GetAttr(in.View, &GetAttr{Object: h}).Attr, level))
 	case *LockTest:
 		return refused(op, in.locks().Lockable(&op.Cred, h, new(inodes.Inode)))
 	}
@@ -192,15 +195,15 @@ func (v reader) queryPast(who export.Caller, op *Op) Result {
 
 // pastListing gives the snapshot's handles to the listing of a directory at a level.
 func (v reader) pastListing(dir Handle, level uint64, r *ReadDirResult) *ReadDirResult {
-	r.Dir = pastAttr(v.Past, r.Dir, level)
+	r.Dir = v.pastAttr(v.Past, r.Dir, level)
 	for i := range r.Entries {
 		e := &r.Entries[i]
-		e.Ino, e.Gen, e.Attr = inodes.LayerBits(v.Past.ID)|e.Ino, 0, v.entry(dir, level, e.Name, e.Attr)
+		e.Ino, e.Gen, e.Attr = v.State.NumberIn(v.Past, e.Ino), 0, v.entry(dir, level, e.Name, e.Attr)
 		if e.Attr != nil {
 			e.Gen = e.Attr.Gen
 		}
 		if e.Name == ".." && level == 1 {
-			e.Ino = inodes.SnapshotDirBits | dir.Ino
+			e.Ino = v.State.SnapshotDirNumber(dir.Ino)
 		}
 	}
 	return r

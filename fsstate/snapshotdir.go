@@ -54,9 +54,9 @@ func (v reader) formerly(who export.Caller, c *Cred, l *inodes.Layer, dir *inode
 		return nil, inodes.RegionDepthMax, EACCES
 	}
 	if v.State.Rules < fsop.RulesRestore {
-		return pastAttr(l, at.Attr(), 0), steps, OK
+		return v.pastAttr(l, at.Attr(), 0), steps, OK
 	}
-	return pastAttr(l, at.Attr(), 1), steps, OK
+	return v.pastAttr(l, at.Attr(), 1), steps, OK
 }
 
 func (v reader) lookupSnapshot(who export.Caller, c *Cred, dir *inodes.Inode, name string) *LookupResult {
@@ -104,7 +104,7 @@ func (v reader) listSnapshots(who export.Caller, c *Cred, dir *inodes.Inode, a *
 			}
 			then, steps, s := v.formerly(who, c, l, dir)
 			cost += steps
-			return s != ENOENT && (cost > 8*inodes.RegionDepthMax || !add(l.Name, layout.SlotEntry+l.ID, inodes.LayerBits(l.ID)|dir.Ino, then))
+			return s != ENOENT && (cost > 8*inodes.RegionDepthMax || !add(l.Name, layout.SlotEntry+l.ID, v.State.NumberIn(l, dir.Ino), then))
 		}) == nil
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
@@ -173,7 +172,7 @@ func findLeak(t *testing.T, seed uint64, rules Rules) string {
 		users, at := []Cred{alice, bob}, []Handle{pick(r, "", mounts...), pick(r, "", mounts...)}
 		for range 150 {
 			i, name := r.IntN(2), pick(r, "", names...)
-			if s := w.fs.state.Snapshots; at[i].Ino&inodes.SnapshotDirBits != 0 && s != nil && name != ".." {
+			if s := w.fs.state.Snapshots; w.fs.state.NamesSnapshotDir(at[i].Ino) && s != nil && name != ".." {
 				name = pick(r, "", s.Layers...).Name
 			}
 			if h, ok := k.enter(users[i], at[i], name); ok && (name != ".." || !slices.Contains(mounts, at[i])) {

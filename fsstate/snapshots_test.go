@@ -227,8 +227,8 @@ func TestASnapshotOpensNoClosedExport(t *testing.T) {
 	w.refuses(alice, EACCES, &Lookup{Dir: dir, Name: "closed"})
 	w.refuses(superuser, EACCES, &Read{Object: w.walkTo(superuser, dir, "of-root"), Count: 1})
 	w.refuses(alice, EACCES, &Lookup{Dir: w.walkTo(alice, moved, SnapshotDir), Name: "s"})
-	w.refuses(alice, EACCES, &GetAttr{Object: pastHandle(w.fs.state.Snapshots.Called("s"), moved)})
-	w.refuses(alice, EACCES, &ReadDir{Dir: Handle{Ino: inodes.SnapshotDirBits | closed.Ino, Gen: closed.Gen}})
+	w.refuses(alice, EACCES, &GetAttr{Object: w.fs.view().pastHandle(w.fs.state.Snapshots.Called("s"), moved)})
+	w.refuses(alice, EACCES, &ReadDir{Dir: Handle{Ino: w.fs.state.SnapshotDirNumber(closed.Ino), Gen: closed.Gen}})
 	for _, e := range must[*ReadDirResult](w, alice, &ReadDir{Dir: dir, Plus: true}).Entries {
 		if (e.Attr == nil) != (e.Name == "closed") {
 			t.Errorf("%s is listed with %+v", e.Name, e.Attr)

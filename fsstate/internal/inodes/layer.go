@@ -32,8 +32,8 @@ const (
 
 var layerMark = []byte{1}
 
-// LayerBits is what a layer adds to inode numbers, in keys and in handles. No two layers have the
-// same at the same time.
+// LayerBits is what a layer adds to inode numbers, in keys and in wide numbers (numbers.go). No two
+// layers have the same at the same time.
 func LayerBits(id uint64) uint64 { return (id%LayerSlots + 1) << fsop.InoBits }
 
 // LayerKeys returns the range of a layer's keys.

@@ -7,10 +7,10 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// SnapshotDirBits is what its handle adds to the inode number of the directory that it is in.
+// SnapshotDirBits is the tag of a directory .snapshot in wide numbers (numbers.go).
 const SnapshotDirBits = 1 << 62
 
-// DirName returns the name of that directory.
+// DirName returns the name of the directories .snapshot.
 func (s *snapshots) DirName() string {
 	if s == nil {
 		return fsop.SnapshotDir
@@ -50,7 +50,7 @@ func (v View) Reserves(c *fsop.Cred, dir *Inode, name string) bool {
 func (v View) SnapshotDir(dir *Inode) *Inode {
 	s := cmp.Or(v.State.Snapshots, new(snapshots))
 	n := &Inode{
-		Ino: SnapshotDirBits | dir.Ino, Gen: dir.Gen ^ v.SnapshotDirSalt(), Parent: dir.Ino, Type: fsop.TypeDirectory, Mode: dir.Mode & 0o555,
+		Ino: v.State.SnapshotDirNumber(dir.Ino), Gen: dir.Gen ^ v.SnapshotDirSalt(), Parent: dir.Ino, Type: fsop.TypeDirectory, Mode: dir.Mode & 0o555,
 		UID: dir.UID, GID: dir.GID, Nlink: 2 + uint32(len(s.Layers)), Atime: s.Changed, Mtime: s.Changed, Ctime: max(s.Changed, dir.Ctime),
 	}
 	if n.Lists.Access = dir.Lists.Access; dir.listDecides() && !n.listDecides() {

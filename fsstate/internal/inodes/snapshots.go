@@ -144,7 +144,7 @@ func (t *Table) PutSnapshotsHead(s *snapshots) {
 // and stores the head.
 func (t *Table) TakeSnapshot(s *snapshots, name string, scheduled bool) {
 	s.LastID++
-	for slices.ContainsFunc(s.Layers, func(l Layer) bool { return LayerBits(l.ID) == LayerBits(s.LastID) }) {
+	for slices.ContainsFunc(s.Layers, func(l Layer) bool { return t.State.sharesTag(l.ID, s.LastID) }) {
 		s.LastID++
 	}
 	s.Changed = t.State.WallTime()

@@ -11,7 +11,8 @@ import (
 // Super is the superblock: the counters and limits of the whole file system. Its record is
 // big-endian, in this order, after a magic number that identifies the format. By RulesFirst the
 // record is that of the first releases. By later rules it has another magic number, which those
-// releases refuse, and has the fields from rules on, from RulesAccess on with ahead.
+// releases refuse, and has the fields from rules on, from RulesAccess on with ahead, and from
+// RulesNarrowNumbers on with the two after that.
 type Super struct {
 	Last      fsop.Time // of the last operation that may have changed something
 	NextIno   uint64    // never decreases
@@ -30,6 +31,10 @@ type Super struct {
 	Secret    fsop.Seed  // for the handles of new files; zero until an operation came with an arrival
 	Ahead     fsop.Time  // how far wall is ahead of the latest agreed time
 
+	// What keeps its wide inode numbers (inodes/numbers.go); 0 if the state began with narrow ones:
+	FirstNarrowDir uint64 // NextIno when the rules reached RulesNarrowNumbers
+	LastWideLayer  uint64 // the ID of the last snapshot before that
+
 	// Not in the record, but computed from the pairs of inodes and member:
 	Held uint64 // bytes that snapshots hold beyond the live files
 	Room uint64 // how many bytes of files the replicas' disks have room for; 0: no limit (member/room.go)
@@ -43,6 +48,7 @@ const (
 	superMagicRules = superMagic + 1
 	superLenRules   = SuperLen + 4 + 2*8 + len(fsop.Seed{})
 	superLenAccess  = superLenRules + 8
+	superLenNarrow  = superLenAccess + 2*8
 )
 
 // ErrSuper says that bytes are no record of a superblock.
@@ -58,7 +64,7 @@ func (s *Super) Encode() []byte {
 	if s.Rules > fsop.RulesFirst {
 		magic = superMagicRules
 	}
-	b := AppendNumbers(make([]byte, 0, superLenAccess), &magic, new(uint64(s.Last)))
+	b := AppendNumbers(make([]byte, 0, superLenNarrow), &magic, new(uint64(s.Last)))
 	b = AppendNumbers(b, s.counters()...)
 	b = append(b, s.Seed[:]...)
 	if s.Rules > fsop.RulesFirst {
@@ -69,6 +75,9 @@ func (s *Super) Encode() []byte {
 	}
 	if s.Rules >= fsop.RulesAccess {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Ahead))
+	}
+	if s.Rules >= fsop.RulesNarrowNumbers {
+		b = AppendNumbers(b, &s.FirstNarrowDir, &s.LastWideLayer)
 	}
 	return b
 }
@@ -88,6 +97,9 @@ func (s *Super) Decode(b []byte) error {
 		if s.Rules >= fsop.RulesAccess {
 			length = superLenAccess
 		}
+		if s.Rules >= fsop.RulesNarrowNumbers {
+			length = superLenNarrow
+		}
 		if s.Rules <= fsop.RulesFirst || len(b) != length {
 			return ErrSuper
 		}
@@ -96,6 +108,9 @@ func (s *Super) Decode(b []byte) error {
 		copy(s.Secret[:], b[SuperLen+20:])
 		if s.Rules >= fsop.RulesAccess {
 			s.Ahead = fsop.Time(binary.BigEndian.Uint64(b[superLenRules:]))
+		}
+		if s.Rules >= fsop.RulesNarrowNumbers {
+			ParseNumbers(b[superLenAccess:], &s.FirstNarrowDir, &s.LastWideLayer)
 		}
 	default:
 		return ErrSuper
@@ -106,12 +121,12 @@ func (s *Super) Decode(b []byte) error {
 	return nil
 }
 
-// Alone returns the superblock without what is computed from other pairs, and without the
-// duplicate-request cache's answers.
+// Alone returns the superblock without what is computed from other pairs, and without what it
+// says about snapshots and the duplicate-request cache's answers.
 func (s *Super) Alone() Super {
 	return Super{
 		Last: s.Last, NextIno: s.NextIno, Bytes: s.Bytes, Inodes: s.Inodes, BytesMax: s.BytesMax, InodesMax: s.InodesMax, Seed: s.Seed,
-		DupMax: s.DupMax, Rules: s.Rules, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead,
+		DupMax: s.DupMax, Rules: s.Rules, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead, FirstNarrowDir: s.FirstNarrowDir,
 	}
 }
 

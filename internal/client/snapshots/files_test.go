@@ -108,7 +108,7 @@ func (f *files) list(top string) listing {
 	visit = func(at string, dir uint64, h fsstate.Handle) {
 		a := must[*fsstate.GetAttrResult](f, &fsstate.GetAttr{Object: h}).Attr
 		lists := must[*fsop.GetACLResult](f, &fsop.GetACL{Object: h}).ACLs
-		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}, lists}, h.Ino&(1<<48-1)
+		l, ino := looks{a.Type, a.Mode, a.UID, a.GID, a.Major, a.Atime, a.Mtime, a.Size, a.Used, [32]byte{}, [32]byte{}, lists}, h.Ino&(1<<42-1)
 		for _, name := range must[*fsstate.ListXattrsResult](f, &fsstate.ListXattrs{Object: h}).Names {
 			value := must[*fsstate.GetXattrResult](f, &fsstate.GetXattr{Object: h, Name: name}).Value
 			l.Xattrs = sha256.Sum256(slices.Concat(l.Xattrs[:], []byte(name), value))
