@@ -42,6 +42,10 @@ func TestEarlierLevelsKnowNoOrder(t *testing.T) {
 func TestOnlyAFilesFirstHoleCanLookLikeSwappedWrites(t *testing.T) {
 	const call = fsop.SwappedPages * PageSize
 	w := newSnapshotWorld(t, Config{})
+	distant := &Write{Object: w.create(alice, w.root(), "large", 0o644), Offset: 4 << 20, Data: []byte("x")}
+	if s := w.writeBehind(0, distant); s != OK {
+		t.Errorf("the second part of a large file has the status %v", s)
+	}
 	file := w.create(alice, w.root(), "f", 0o644)
 	must[Result](w, alice, &Write{Object: file, Data: make([]byte, 5000)})
 	for _, c := range []struct {

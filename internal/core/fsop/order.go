@@ -10,10 +10,20 @@ import (
 // so caches are not concerned, as with RulesRevoked.
 const RulesOrder Rules = 9
 
-// SwappedPages tells a write that its client has sent too early from one that is meant to leave a hole.
-// Clients cut their data into equal WRITEs, usually of a multiple of so many pages. So a Write with an
-// Order also fails with EORDER if it skips such a multiple, in a file that has no hole yet.
-const SwappedPages = 16
+// Clients cut their data into equal WRITEs, usually of a multiple of SwappedPages, and may swap
+// neighbours. Linux also sends two distant parts of a large file at once, when fsync meets the
+// writing in the background. Waiting for the first part would halve the speed, hence swappedMax.
+const (
+	SwappedPages = 16
+	swappedMax   = 3 * IOMax / PageSize
+)
+
+// SkipsWrites reports whether a write beyond a file's end seems to have overtaken others in its client.
+// If the file has no hole yet, such a Write with an Order fails with EORDER.
+func SkipsWrites(size, offset uint64) bool {
+	skipped := offset/PageSize - size/PageSize
+	return skipped > 0 && skipped <= swappedMax && skipped%SwappedPages == 0
+}
 
 // Order comes with the first attempt of a Write, and keeps it behind the writes that reached its
 // front end before it. A file that is written front to back then never has a hole.
