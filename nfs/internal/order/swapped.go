@@ -10,8 +10,27 @@ import (
 // missing write pass.
 
 // swapWait is how long a refused write waits for one below it that has not arrived. A client on a
-// busy machine takes up to 20 ms. If the hole was meant, a file pays that once.
+// busy machine takes up to 20 ms.
 const swapWait = 50 * time.Millisecond
+
+// swapPause is how long a writer does not wait again after a wait has expired. Its holes may be meant,
+// or be filled through other front ends, and then each write can look swapped.
+const swapPause = time.Second
+
+// expiredWaits has the latest expired wait for each hash of a writer. A collision costs only another wait.
+type expiredWaits [64]expiredWait
+
+type expiredWait struct {
+	writer
+	at time.Time
+}
+
+func (e *expiredWaits) slot(w writer) *expiredWait { return &e[(w.file^w.user)%Object(len(e))] }
+
+func (e *expiredWaits) lately(w writer) bool {
+	last := e.slot(w)
+	return last.writer == w && time.Since(last.at) < swapPause
+}
 
 // sort lets writes pass one that has just been refused, and that one pass others. It needs mu.
 func (p *pipelines) sort(of writer) {
@@ -42,9 +61,13 @@ func (p *pipelines) passRefused(w *pendingWrite) {
 }
 
 // endSwapWait lets a refused write leave its hole.
-func (w *pendingWrite) endSwapWait() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (p *pipelines) endSwapWait(w *pendingWrite) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w.adjoined {
+		return
+	}
+	*p.expired.slot(w.writer) = expiredWait{w.writer, time.Now()}
 	w.adjoined = true
 	w.wake()
 }

@@ -73,3 +73,58 @@ func TestASparseFileWaitsOnce(t *testing.T) {
 		}
 	})
 }
+
+// Such a file has no hole again and again. So has one whose stripes come from several hosts.
+func TestWritesThatKeepSkippingAPartRarelyWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := roomyDisk(rand.New(rand.NewPCG(1, 1)))
+		var q Queue
+		var calls sync.WaitGroup
+		writePairs := func(from, to int) time.Duration {
+			began := time.Now()
+			for n := from; n < to; n++ {
+				q.arrive(t, &calls, d, n^1)
+				calls.Wait()
+			}
+			return time.Since(began).Truncate(time.Millisecond)
+		}
+		if took := writePairs(0, 12); took != swapWait {
+			t.Errorf("six pairs take %v, want %v", took, swapWait)
+		}
+		time.Sleep(swapPause) // simulated
+		if took := writePairs(12, 16); took != swapWait {
+			t.Errorf("after the pause, two pairs take %v, want %v", took, swapWait)
+		}
+	})
+}
+
+func TestAWaitThatSucceedsLeavesTheNextSwapGuarded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := roomyDisk(rand.New(rand.NewPCG(1, 1)))
+		var q Queue
+		var calls sync.WaitGroup
+		q.arrive(t, &calls, d, 1)
+		time.Sleep(swapWait / 2) // simulated
+		first := &fsop.Write{Object: d.file, Data: bytes.Repeat([]byte("x"), callBytes)}
+		turn := q.data(0, first)
+		_, err := turn.Write(t.Context(), first, true, func(args fsop.Args, p Place) (fsop.Result, error) {
+			time.Sleep(swapWait) // it has arrived in time, but is slow
+			return d.attempt(args, p)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		turn.End()
+		calls.Wait()
+
+		q.arrive(t, &calls, d, 3)
+		time.Sleep(swapWait / 2)
+		d.mu.Lock()
+		size := len(d.contents())
+		d.mu.Unlock()
+		if size != 2*callBytes {
+			t.Errorf("the file has %d bytes, so the next swapped write has not waited", size)
+		}
+		calls.Wait()
+	})
+}
