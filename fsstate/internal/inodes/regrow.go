@@ -35,16 +35,43 @@ type truncation struct {
 	used   uint64 // the file's charge before
 	held   uint64 // what snapshots have taken over, in bytes
 	margin uint64 // how far beyond the limit the use may grow, in bytes; in a quota's list, the use before
+
+	account uint64 // in a quota's list, in the place of held: see accountIn
 }
 
-func (c *truncation) fields() []*uint64 { return []*uint64{&c.ino, &c.at, &c.used, &c.held, &c.margin} }
+func (c *truncation) fields(key tree.Key) []*uint64 {
+	if key == layout.TruncationsKey {
+		return []*uint64{&c.ino, &c.at, &c.used, &c.held, &c.margin}
+	}
+	return []*uint64{&c.ino, &c.at, &c.used, &c.account, &c.margin}
+}
+
+// accountIn returns whose quota a list concerns for a file: its owner, or its export's directory.
+func (v View) accountIn(key tree.Key, n *Inode) uint64 {
+	if key == layout.OwnerTruncationsKey {
+		return uint64(n.UID)
+	}
+	dir, _ := v.Number(accountKey(n.Ino))
+	return dir
+}
+
+// formerUse returns the highest use of an account before any of the listed truncations, or 0. It
+// counts for all of the account's entries, because the other files may grow back first.
+func formerUse(list []truncation, account uint64) (use uint64) {
+	for _, c := range list {
+		if c.account == account {
+			use = max(use, c.margin)
+		}
+	}
+	return use
+}
 
 // truncations returns the entries that have not expired, and the index of a file's, or -1.
 func (v View) truncations(key tree.Key, ino uint64) (list []truncation, index int) {
 	b, _ := v.Get(key)
 	for record := range slices.Chunk(b, truncationLen) {
 		var c truncation
-		if layout.ParseNumbers(record, c.fields()...) && uint64(v.State.Last) < c.at+regrowTime {
+		if layout.ParseNumbers(record, c.fields(key)...) && uint64(v.State.Last) < c.at+regrowTime {
 			list = append(list, c)
 		}
 	}
@@ -67,15 +94,23 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 	t.listTruncation(layout.TruncationsKey, c)
 }
 
-// noteTruncationAboveQuotas lists a file whose owner or export is above its quota. It gets the
-// file's charge before the truncation, which the quotas still count.
+// noteTruncationAboveQuotas lists a file whose owner or export is above its quota, or may
+// return there. It gets the file's charge before the truncation, which the quotas still count.
 func (t *Table) noteTruncationAboveQuotas(n *Inode, charge uint64) {
 	if t.State.Rules < fsop.RulesReplace || n.Removed || charge == n.Used {
 		return
 	}
 	note := func(key tree.Key, o layout.Ownership) {
-		if o.BytesMax > 0 && o.Bytes > o.BytesMax {
-			t.listTruncation(key, truncation{ino: n.Ino, at: uint64(t.State.Last), used: charge, margin: o.Bytes})
+		if o.BytesMax == 0 {
+			return
+		}
+		list, i := t.View().truncations(key, n.Ino)
+		if i >= 0 && o.Bytes <= o.BytesMax && list[i].margin > o.BytesMax {
+			return // or a file that is rewritten every minute would keep the former use for ever
+		}
+		account := t.View().accountIn(key, n)
+		if max(o.Bytes, formerUse(list, account)) > o.BytesMax {
+			t.listTruncation(key, truncation{ino: n.Ino, at: uint64(t.State.Last), used: charge, margin: o.Bytes, account: account})
 		}
 	}
 	note(layout.OwnerTruncationsKey, t.View().userQuota(n.UID))
@@ -89,13 +124,15 @@ func (t *Table) listTruncation(key tree.Key, c truncation) {
 		if t.State.Rules >= fsop.RulesReplace { // or the file could borrow the margins of others
 			c.held = max(c.held, list[i].held)
 		}
-		c.used, c.margin = max(c.used, list[i].used), max(c.margin, list[i].margin)
+		if c.account == list[i].account {
+			c.used, c.margin = max(c.used, list[i].used), max(c.margin, list[i].margin)
+		}
 		list = slices.Delete(list, i, i+1)
 	}
 	list = append(list, c)
 	b := t.page[:0]
 	for _, c := range list[max(0, len(list)-truncationsMax):] {
-		b = layout.AppendNumbers(b, c.fields()...)
+		b = layout.AppendNumbers(b, c.fields(key)...)
 	}
 	t.tree.Put(key, b)
 }
@@ -136,7 +173,7 @@ func (v View) exceedsQuota(key tree.Key, o layout.Ownership, n *Inode, bytes uin
 		return false
 	}
 	list, i := v.truncations(key, n.Ino)
-	return i < 0 || n.Used+bytes > list[i].used || Exceeds(o.Bytes, bytes, list[i].margin)
+	return i < 0 || n.Used+bytes > list[i].used || o.Bytes+bytes > formerUse(list, v.accountIn(key, n))
 }
 
 // mayRegrow reports whether a file may take so many bytes back although they do not fit. kept is
