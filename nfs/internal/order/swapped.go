@@ -13,23 +13,23 @@ import (
 // busy machine takes up to 20 ms.
 const swapWait = 50 * time.Millisecond
 
-// swapPause is how long a writer does not wait again after a wait has expired. Its holes may be meant,
-// or be filled through other front ends, and then each write can look swapped.
+// swapPause is how long a user does not wait again after a wait has expired. The holes may be meant, as
+// in a copy of many sparse files, or be filled through other front ends. Each write can then look swapped.
 const swapPause = time.Second
 
-// expiredWaits has the latest expired wait for each hash of a writer. A collision costs only another wait.
+// expiredWaits has the latest expired wait for each hash of a user. A collision costs only another wait.
 type expiredWaits [64]expiredWait
 
 type expiredWait struct {
-	writer
-	at time.Time
+	user Object
+	at   time.Time
 }
 
-func (e *expiredWaits) slot(w writer) *expiredWait { return &e[(w.file^w.user)%Object(len(e))] }
+func (e *expiredWaits) slot(user Object) *expiredWait { return &e[user%Object(len(e))] }
 
-func (e *expiredWaits) lately(w writer) bool {
-	last := e.slot(w)
-	return last.writer == w && time.Since(last.at) < swapPause
+func (e *expiredWaits) lately(user Object) bool {
+	last := e.slot(user)
+	return last.user == user && time.Since(last.at) < swapPause
 }
 
 // sort lets writes pass one that has just been refused, and that one pass others. It needs mu.
@@ -67,7 +67,7 @@ func (p *pipelines) endSwapWait(w *pendingWrite) {
 	if w.adjoined {
 		return
 	}
-	*p.expired.slot(w.writer) = expiredWait{w.writer, time.Now()}
+	*p.expired.slot(w.user) = expiredWait{w.user, time.Now()}
 	w.adjoined = true
 	w.wake()
 }

@@ -11,6 +11,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
+	"bfsd/nfs/rpc"
 )
 
 const callBytes = fsop.SwappedPages * fsop.PageSize
@@ -126,5 +127,26 @@ func TestAWaitThatSucceedsLeavesTheNextSwapGuarded(t *testing.T) {
 			t.Errorf("the file has %d bytes, so the next swapped write has not waited", size)
 		}
 		calls.Wait()
+	})
+}
+
+func TestManySparseFilesWaitOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rng, began := rand.New(rand.NewPCG(1, 1)), time.Now()
+		var q Queue
+		for name := range byte(10) {
+			d := roomyDisk(rng)
+			w := &fsop.Write{Object: d.file, Offset: callBytes, Data: []byte("x")}
+			var c Claims
+			c.Data(File([]byte{name}), w.Offset, len(w.Data))
+			turn := q.Enter(new(rpc.Call), c)
+			if r, err := turn.Write(t.Context(), w, true, d.attempt); err != nil || r.Code() != fsop.OK {
+				t.Errorf("file %d: %+v, %v", name, r, err)
+			}
+			turn.End()
+		}
+		if took := time.Since(began).Truncate(time.Millisecond); took != swapWait {
+			t.Errorf("ten files take %v, want %v", took, swapWait)
+		}
 	})
 }
