@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// slotsBacklogged is how many slots a client should use during a backlog. A connection has
-	// memory for so many large WRITEs. More would wait in TCP, ahead of that machine's other calls.
-	slotsBacklogged = 12
+	// bytesBacklogged is how much a client should have in flight during a backlog. A connection has
+	// memory for so much. More would wait in TCP, ahead of that machine's other calls.
+	bytesBacklogged = 12 * fsstate.IOMax
 	// A backlog shows in a large WRITE that is one of backlogWrites, and takes backlogDelay.
 	backlogWrites = 8
 	backlogDelay  = 100 * time.Millisecond
@@ -41,3 +41,6 @@ func (b *backlog) lasts() bool {
 	seen := b.seen.Load()
 	return seen != nil && time.Since(*seen) < backlogLasts
 }
+
+// slotsBacklogged is how many slots a session should use during a backlog, if its WRITEs have a size.
+func slotsBacklogged(writeBytes int) uint32 { return uint32(bytesBacklogged / max(1, writeBytes)) }

@@ -32,11 +32,14 @@ func TestAClientIsAskedForFewerCallsWhileLargeWritesPileUp(t *testing.T) {
 		writes, slots uint32
 		bytes         int
 		delay         time.Duration
+		pages         int // that are written afterwards
 	}{
-		"a backlog":      {12, 12, 1 << 20, time.Second},
-		"a fast cluster": {12, 64, 1 << 20, 10 * time.Millisecond},
-		"a far cluster":  {2, 64, 1 << 20, time.Second},
-		"small writes":   {60, 64, 4096, time.Second},
+		"a backlog":       {12, 12, 1 << 20, time.Second, 0},
+		"then a page":     {12, 13, 1 << 20, time.Second / 10, 1},
+		"then many pages": {12, 64, 1 << 20, time.Second / 10, 13},
+		"a fast cluster":  {12, 64, 1 << 20, 10 * time.Millisecond, 0},
+		"a far cluster":   {2, 64, 1 << 20, time.Second, 0},
+		"small writes":    {60, 64, 4096, time.Second, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &client{t: t, conn: directTo(slowWrites{fresh(), test.delay}), name: name, verifier: 1}
@@ -49,6 +52,9 @@ func TestAClientIsAskedForFewerCallsWhileLargeWritesPileUp(t *testing.T) {
 				writes.Go(func() { c.as(0, 1+slot).do(okay, file, write(anonymous, 0, strings.Repeat("x", test.bytes))) })
 			}
 			writes.Wait()
+			for range test.pages {
+				c.do(okay, file, write(anonymous, 0, strings.Repeat("x", 4096)))
+			}
 			for _, want := range []uint32{test.slots, test.slots, 64} {
 				c.sequence++
 				res := c.call(okay, c.next())[0].(*nfsv4.NfsResop4_OP_SEQUENCE).Opsequence.(*nfsv4.Sequence4res_NFS4_OK).SrResok4

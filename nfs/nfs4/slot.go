@@ -46,7 +46,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 		}
 		highest, target, flags := res.HighestSlot, res.HighestSlot, res.Flags
 		if throttled := c.s.cfg.Throttled; c.s.backlog.lasts() || throttled != nil && throttled() {
-			target = min(highest, slotsBacklogged-1)
+			target = min(highest, slotsBacklogged(res.WriteBytes)-1)
 		}
 		return ok, func(e *xdr.Encoder) {
 			session := a.Session // a slice of a would move it to the heap

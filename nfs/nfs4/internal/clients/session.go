@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -58,6 +59,8 @@ type session struct {
 	// takenUp: the client has used it through another front end, and may have replaced it without a
 	// word.
 	takenUp bool
+
+	writeBytes atomic.Int32 // see Call.Writes; 0: it has sent no WRITE
 
 	back    backChannel
 	waiters int // of its owners, for locks
