@@ -40,8 +40,8 @@ hours/helm:            RUN = $(TEST) ./internal/test/helm -skip '$(PLATFORMS)'
 hours/deploy:          RUN = $(TEST) ./internal/test/deploy -skip '$(GUIDE)'
 hours/guide:           RUN = $(TEST) ./internal/test/deploy -run '$(GUIDE)'
 %/conformance:         RUN = $(TEST) ./internal/test/conformance
-hours/conformance:     RUN = $(TEST) ./internal/test/conformance -skip '^TestPrograms$$'
-hours/programs:        RUN = $(TEST) ./internal/test/conformance -run '^TestPrograms$$'
+hours/conformance:     RUN = $(TEST) ./internal/test/conformance -skip '^TestPrograms'
+hours/programs:        RUN = $(TEST) ./internal/test/conformance -run '^TestPrograms'
 
 long/evicting:         RUN = $(SHORT_AND_SLOW) $(TEST) ./fsstate -run Random -args -evict
 hours/evicting:        RUN = BFSD_TIER=long $(TEST) ./fsstate -args -evict

@@ -39,44 +39,49 @@ var programs = []struct {
 // TestPrograms runs programs on a kernel mount of four replicas and on the client's own file system, and compares their output.
 func TestPrograms(t *testing.T) {
 	tier.Long(t)
-	s, dir, compiler := harness.NewSite(t), t.TempDir(), tier.Stretch("tcc", "cc")
+	s, dir := harness.NewSite(t), t.TempDir()
 	harness.StartUp(s, dir)
 	c := startClient(t, s.Network, kernelclient.Auto, version42)
 	for _, program := range programs {
 		t.Run(program.name, func(t *testing.T) {
-			script, err := programScripts.ReadFile("testdata/programs/" + program.name + ".sh")
-			if err != nil {
-				t.Fatal(err)
-			}
 			size := tier.Stretch(program.short, program.long)
 			if size == 0 {
 				tier.Hours(t)
 				size = max(10, program.long/100)
 			}
-			run := func(parent string) (string, time.Duration) {
-				start := time.Now()
-				var out bytes.Buffer
-				exit, err := c.guest.Script(t.Context(), fmt.Sprintf("set -eu; export LC_ALL=C CC=%s; dir=%s/%s scratch=$(mktemp -d) size=%d\nmkdir $dir\n%s\nrm -rf $scratch $dir",
-					compiler, parent, program.name, size, script), &out, &out)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if exit != 0 {
-					t.Fatalf("in %s: exit status %d:\n%s", parent, exit, &out)
-				}
-				return out.String(), time.Since(start)
-			}
-			local, localTime := run(c.reference)
-			mounted, mountedTime := run(c.mount)
-			if local != mounted {
-				t.Errorf("output on the mount:\n%s\nand on the local file system:\n%s", mounted, local)
-			}
-			t.Logf("size %d: %v on the mount, %v on the local file system", size, mountedTime.Round(time.Millisecond), localTime.Round(time.Millisecond))
+			c.checkProgram(t, program.name, size)
 		})
 	}
 	if long() {
 		checkView(t, s.Status(dir))
 	}
+}
+
+// checkProgram runs a script on the mount and on the local file system, and compares the output.
+func (c *client) checkProgram(t *testing.T, name string, size int) {
+	script, err := programScripts.ReadFile("testdata/programs/" + name + ".sh")
+	if err != nil {
+		t.Fatal(err)
+	}
+	run := func(parent string) (string, time.Duration) {
+		start := time.Now()
+		var out bytes.Buffer
+		exit, err := c.guest.Script(t.Context(), fmt.Sprintf("set -eu; export LC_ALL=C CC=%s; dir=%s/%s scratch=$(mktemp -d) size=%d\nmkdir $dir\n%s\nrm -rf $scratch $dir",
+			tier.Stretch("tcc", "cc"), parent, name, size, script), &out, &out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if exit != 0 {
+			t.Fatalf("in %s: exit status %d:\n%s", parent, exit, &out)
+		}
+		return out.String(), time.Since(start)
+	}
+	local, localTime := run(c.reference)
+	mounted, mountedTime := run(c.mount)
+	if local != mounted {
+		t.Errorf("output on the mount:\n%s\nand on the local file system:\n%s", mounted, local)
+	}
+	t.Logf("size %d: %v on the mount, %v on the local file system", size, mountedTime.Round(time.Millisecond), localTime.Round(time.Millisecond))
 }
 
 // checkView fails if the replicas have left their first view: without a fault nothing is a reason for it, a busy machine included. A

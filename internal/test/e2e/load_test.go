@@ -96,6 +96,15 @@ func startChurn(s *harness.Site, guest *kernelclient.Guest, dir string, threads 
 	return startLoad(s, guest, `mkdir $2; exec python3 -c "$@"`, churnScript, dir, strconv.Itoa(threads), rest)
 }
 
+//go:embed testdata/scatter.py
+var scatterScript string
+
+// startScattering writes and verifies scattered pages of a new file.
+func startScattering(s *harness.Site, guest *kernelclient.Guest, path, rest string) *load {
+	s.T.Helper()
+	return startLoad(s, guest, `exec python3 -c "$@"`, scatterScript, path, rest)
+}
+
 // copies is a load that copies a part of Go's source again and again, each time into a new
 // directory of the site's gateway.
 type copies struct {

@@ -13,7 +13,7 @@ import (
 )
 
 // A cluster of the last release is upgraded one replica at a time, then the gateway, while a kernel
-// client writes without errors. Two more gateways, one of each release, stay as they are and share a
+// client copies trees and writes scattered pages without errors. Two more gateways, one of each release, stay as they are and share a
 // file. One replica also goes back. A release that has dropped the old protocol versions is refused;
 // both sides log why, and the others go on.
 func TestRollingUpgrade(t *testing.T) {
@@ -48,6 +48,7 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	harness.RunScript(t, guest, "echo old >"+mnt+"/note")
 	u.bfsd("snapshot create first")
 	load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
+	pages := startScattering(u.Site, guest, mnt+"/pages", rest())
 
 	for i := range 4 {
 		if i == 3 { // the feature level has not risen yet, so a replica can go back
@@ -72,6 +73,8 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	load.awaitRounds(1)
 	u.gateway.Stop()
 	u.startGateway(config.FirstGateway) // of the new release
+	pages.awaitRounds(3)
+	pages.stop()
 	n := load.stop()
 	load.compare()
 	t.Logf("%d copies of %s during the upgrade, without an error", n, load.tree)
