@@ -166,7 +166,7 @@ func (c *Copy) Apply(op *Op, description []byte, take func(ino uint64) Taking, g
 		}
 		var n inodes.Inode
 		if k.Lo == 0 && value != nil && n.Decode(k.Hi, value) {
-			c.applyContents(op.Args, &n, how, take)
+			c.applyContents(op, &n, how, take)
 		}
 		switch {
 		case value == nil && k.Lo == 0, n.Removed:

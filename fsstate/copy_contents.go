@@ -25,9 +25,9 @@ func newContents(args Args) bool {
 }
 
 // applyContents takes what a change did to the contents of a file, whose record after the change is n.
-func (c *Copy) applyContents(args Args, n *inodes.Inode, file Taking, take func(ino uint64) Taking) {
-	w, writes := args.(*Write)
-	if n.Type != TypeRegular || !writes && !newContents(args) {
+func (c *Copy) applyContents(op *Op, n *inodes.Inode, file Taking, take func(ino uint64) Taking) {
+	w, writes := op.Args.(*Write)
+	if n.Type != TypeRegular || !writes && !newContents(op.Args) {
 		return
 	}
 	how := take(Contents(n.Ino))
@@ -36,7 +36,7 @@ func (c *Copy) applyContents(args Args, n *inodes.Inode, file Taking, take func(
 	}
 	switch {
 	case how != Take && how != Drop:
-	case how == Drop, n.Size > ContentsMax:
+	case how == Drop, n.Size > ContentsMax, fsop.Bundled(op) != nil: // any of its writes may have failed
 		c.dropContents(n.Ino)
 	case !writes:
 		c.dropContents(n.Ino)

@@ -1,6 +1,8 @@
 package fsstate
 
 import (
+	"slices"
+
 	"bfsd/fsstate/internal/member"
 	"bfsd/internal/core/tree"
 )
@@ -44,6 +46,16 @@ func (s *Snapshot) FetchDigests(op []byte) { s.fork(member.Config{}, true).rehea
 // rehearse runs an operation on a fork as the server's own, because its front end is not known.
 func (fs *FS) rehearse(op []byte, whole bool) {
 	defer tree.CatchLoss(new(error))
+	if bundle, ok := fs.view().bundleIn(op); ok {
+		for head, data := range bundle.All() {
+			fs.rehearseOne(slices.Concat(head, data), whole)
+		}
+		return
+	}
+	fs.rehearseOne(op, whole)
+}
+
+func (fs *FS) rehearseOne(op []byte, whole bool) {
 	c := call{via: LocalFrontEnd}
 	if c.decode(fs.view().arrived(op)); c.err != nil || fs.view().unwanted(c.via, c.op) != nil {
 		return

@@ -63,7 +63,7 @@ func dupAnswerKey(machine, generation, index uint64) tree.Key {
 // different machines. Loopback clients of the replicas' own front ends count as one, because those
 // replicas share a machine.
 func DupCallOf(via fsop.FrontEnd, o *fsop.Op, op []byte) dupCall {
-	return newDupCall(dupAddressOf(via, o), o.XID, DupHash(op, fsop.DigestsOf(o)))
+	return newDupCall(dupAddressOf(via, o), o.XID, DupHash(op, fsop.CallDigestsOf(o)))
 }
 
 func newDupCall(machine uint64, xid uint32, hash tree.Key) dupCall {
@@ -87,11 +87,11 @@ func (c *Cache) dupCallOfClient(via fsop.FrontEnd, client *fsop.LockClient, o *f
 	}
 	sum := sha256.Sum256(append(append(binary.BigEndian.AppendUint32(c.page[:0], uint32(via)), fsop.ClientMark), client.Name...))
 	cred, args, ok := fsop.CutEnvelope(op)
-	if ok && len(args) >= len(fsop.DigestsOf(o))*fsop.PageSize {
+	if ok && len(args) >= len(fsop.CallDigestsOf(o))*fsop.PageSize {
 		op = args
 	}
 	head := fsop.AppendEnvelope(c.page[:0], &fsop.Op{Cred: cred, Caller: o.Caller, XID: o.XID, Args: o.Args})
-	hash := DupHash(DupHash(op, fsop.DigestsOf(o)).Append(head), nil)
+	hash := DupHash(DupHash(op, fsop.CallDigestsOf(o)).Append(head), nil)
 	return newDupCall(binary.BigEndian.Uint64(sum[:])>>3, o.XID, hash)
 }
 

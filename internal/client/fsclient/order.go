@@ -2,48 +2,151 @@ package fsclient
 
 import (
 	"context"
+	"sync"
+	"time"
 
+	"bfsd/internal/client/cache"
 	"bfsd/internal/core/chain"
 	"bfsd/internal/core/fsop"
-	"bfsd/replica/config"
 )
 
-// A file's writes reach the replicas in the order in which the front end has placed them
+// The writes of a file reach the replicas in the order in which the front end has placed them
 // (fsop.Order). Each request waits until the one before it has begun, and names that one.
 //
-// A small request waits for the end of a large one. It has a short timeout, or goes to the backups
-// as a sample, and either would make the primary propose it first.
+// A request of small writes first waits for the end of the one before it, as in group commit. Those
+// that are placed behind it meanwhile join it, and leave as a bundle. A write that comes alone waits
+// for nothing.
 
-// largeBytes is the size from which a write is a large request. Another setting only makes
-// fsop.EORDER more frequent.
-var largeBytes = config.DefaultTunables().LargeRequestBytes
+const (
+	// ripeBytes is the size from which a request gathers no more: its bytes then cost more than its
+	// messages. It is half of what an NFS session has in flight of single pages, so that the client
+	// sends one half while the replicas execute the other.
+	ripeBytes = 32 * fsop.PageSize
+	// gatherMost is the longest time for which a request gathers. On longer round trips, waiting would
+	// save little work for much time.
+	gatherMost = 5 * time.Millisecond
+)
 
-// flight is the request of a write.
+// flight is one request of a chain. The goroutine of its first write makes the call.
 type flight struct {
-	link  chain.Link
-	large bool
+	link chain.Link
+
+	mu     sync.Mutex
+	bundle *bundle // nil: it takes no further writes
 }
 
-// follow waits until a write may leave, and sets its order's After. It returns the links for its
-// call, which are nil unless this is the first call of an operation with an order. After an error
-// the caller must end own.
-func follow(ctx context.Context, op *fsop.Op) (own, after *chain.Link, err error) {
-	write, writes := op.Args.(*fsop.Write)
-	if !writes || op.Arrival == nil || op.Arrival.Order == nil || op.Arrival.Order.Queue == nil {
-		return nil, nil, nil
-	}
-	order, f := op.Arrival.Order, &flight{large: len(write.Data) >= largeBytes}
-	order.Queue.Placed(f)
+// bundle is the writes that a flight has gathered.
+type bundle struct {
+	ops   []*fsop.Op
+	bytes int
+	ripe  func() // ends the gathering
+	abort func() // ends the call
+
+	done  chan struct{} // closed when reply and err are valid
+	reply cache.Reply
+	err   error
+}
+
+// placed reports whether an operation is a write that has an order, and has not been sent yet.
+func placed(op *fsop.Op) bool {
+	_, writes := op.Args.(*fsop.Write)
+	return writes && op.Arrival != nil && op.Arrival.Order != nil && op.Arrival.Order.Queue != nil
+}
+
+// writeInOrder runs the first call of an operation that placed accepts.
+func (f *Follower) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
+	order, small := op.Arrival.Order, fsop.MayBundle(op.Args.(*fsop.Write))
+	queue := order.Queue
 	order.Queue = nil
-	before, follows := order.Behind.(*flight)
-	if !follows {
-		return &f.link, nil, nil
+	before, _ := order.Behind.(*flight)
+	if before != nil && small {
+		if b, index := before.join(op); b != nil {
+			queue.Placed(before)
+			return b.await(ctx, index)
+		}
 	}
-	ready := chain.Begun
-	if before.large && !f.large {
-		ready = chain.Ended
+	own := new(flight)
+	if before == nil || !small {
+		queue.Placed(own)
+		return f.depart(ctx, op, own, before)
 	}
-	err = before.link.Await(ctx, ready)
-	order.After = before.link.Name()
-	return &f.link, &before.link, err
+	return f.gather(ctx, op, own, before, queue)
+}
+
+// gather runs a small write together with those that join it.
+func (f *Follower) gather(ctx context.Context, op *fsop.Op, own, before *flight, queue fsop.Queue) (cache.Reply, error) {
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	gathering, ripe := context.WithTimeout(ctx, gatherMost)
+	defer ripe()
+	b := &bundle{ripe: ripe, abort: abort, done: make(chan struct{})}
+	own.bundle = b
+	own.join(op)
+	queue.Placed(own)
+	_ = before.link.Await(gathering, chain.Ended) // depart notices if ctx has ended
+	_ = before.link.Await(ctx, chain.Begun)       // until then, gathering costs no time
+	own.close()
+	if len(b.ops) == 1 {
+		return f.depart(ctx, op, own, before)
+	}
+	b.reply, b.err = f.depart(ctx, fsop.Bundle(b.ops), own, before)
+	close(b.done)
+	return b.result(0)
+}
+
+// depart makes the call of a flight, behind another one, which may be nil.
+func (f *Follower) depart(ctx context.Context, op *fsop.Op, own, before *flight) (cache.Reply, error) {
+	order := op.Arrival.Order
+	if before != nil {
+		if err := before.link.Await(ctx, chain.Begun); err != nil {
+			own.link.End(time.Now())
+			return cache.Reply{}, err
+		}
+		order.After, order.Before = before.link.Name(), &before.link
+	}
+	order.Link = &own.link
+	defer func() { order.Link, order.Before = nil, nil }() // another call for this write is in no chain
+	return f.change(ctx, op)
+}
+
+// join adds a write, and returns its bundle and its index there; nil if the flight takes no more.
+func (f *flight) join(op *fsop.Op) (_ *bundle, index int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b := f.bundle
+	if b == nil {
+		return nil, 0
+	}
+	b.ops = append(b.ops, op)
+	b.bytes += len(op.Args.(*fsop.Write).Data)
+	if len(b.ops) == fsop.BundleMax || b.bytes >= ripeBytes {
+		f.bundle = nil
+		b.ripe()
+	}
+	return b, len(b.ops) - 1
+}
+
+func (f *flight) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.bundle = nil
+}
+
+// await returns the result of a write that has joined. The call refers to its data, so if its caller
+// gives up, the call ends for all. They are one user's, whose client repeats them.
+func (b *bundle) await(ctx context.Context, index int) (cache.Reply, error) {
+	select {
+	case <-b.done:
+	case <-ctx.Done():
+		b.abort()
+		<-b.done
+	}
+	return b.result(index)
+}
+
+func (b *bundle) result(index int) (r cache.Reply, err error) {
+	if b.err == nil {
+		r.Decoded, r.Answer = decodeResult(fsop.KindWrite, fsop.BundledResult(b.reply.Result, index))
+	}
+	return r, b.err
 }

@@ -99,6 +99,9 @@ type Op struct {
 
 	digests [][32]byte // of the whole pages that a Write writes, if known: see Pages
 	run     tree.Run   // has these pages in the log; nil: none does
+
+	bundle   []*Op // in a front end: see Bundle
+	inBundle bool  // in a replica: digests are those of a bundle
 }
 
 // Args is the argument of one kind of operation: a pointer to one of the structs below.

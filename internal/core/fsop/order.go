@@ -39,9 +39,14 @@ type Order struct {
 	// Queue and Behind are not encoded. The front end keeps the next write back until the backend has
 	// called Placed for this one, or has ended it. Behind is what Placed got for the last unfinished
 	// write, or nil.
-	Queue  interface{ Placed(place any) }
+	Queue  Queue
 	Behind any
+	// Link and Before are the calls of this request and of After, for the backend's own use.
+	Link, Before *chain.Link
 }
+
+// Queue is the front end's list of a file's unfinished writes.
+type Queue interface{ Placed(place any) }
 
 // orderMark begins an order, which precedes the rest of its arrival in the place of a pipeline.
 // Size (8), slot (4) and number (8) follow.

@@ -45,6 +45,9 @@ func work(args Args) int {
 // EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
 // none. It depends on the rules, because a primary of an earlier release counts fewer kinds.
 func EncodedWork(b []byte, rules Rules) int {
+	if bundle, ok := CutBundle(b); ok && rules >= RulesBundles {
+		return bundle.work()
+	}
 	if kind, ok := peekKind(b); ok && heavy[kind] == 0 { // replicas ask this of every request
 		return 0
 	}

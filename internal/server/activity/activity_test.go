@@ -33,6 +33,19 @@ func encodings(args fsop.Args) (all [][]byte) {
 	return all
 }
 
+func TestEachWriteOfABundleCounts(t *testing.T) {
+	write := &fsop.Op{Machine: "m", Arrival: new(fsop.Arrival), Args: &fsop.Write{Data: make([]byte, 300)}}
+	request, _ := fsop.AppendBundle(nil, []*fsop.Op{write, write, write}, new(fsop.Order))
+	table := NewTable()
+	table.Count(7, request, nil)
+	if got := table.Totals(byNumber)[Caller{"7", "m"}]; got != (Counts{Changes: 3, WrittenBytes: 900}) {
+		t.Errorf("three writes count as %v", got)
+	}
+	if allocated := testing.AllocsPerRun(10, func() { table.Count(7, request, nil) }); allocated > 0 {
+		t.Errorf("counting allocates %v objects", allocated)
+	}
+}
+
 func TestCallsCountByKindInEveryEncoding(t *testing.T) {
 	for _, c := range []struct {
 		args   fsop.Args

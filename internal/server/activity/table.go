@@ -55,9 +55,21 @@ type Namer func(client wire.ClientID, machine string) Caller
 // NewTable returns an empty table.
 func NewTable() *Table { return &Table{seed: maphash.MakeSeed(), began: time.Now()} }
 
-// Count adds a call, and allocates nothing. result is nil if only its digest was computed.
+// Count adds a call, or each of a bundle, and allocates nothing. result is nil if only its digest was computed.
 func (t *Table) Count(client wire.ClientID, op, result []byte) {
-	s := fsop.Summarise(op)
+	bundle, bundled := fsop.CutBundle(op)
+	if !bundled {
+		t.count(client, fsop.Summarise(op), result)
+		return
+	}
+	for head, data := range bundle.All() {
+		s := fsop.Summarise(head)
+		s.Kind, s.Bytes = fsop.KindWrite, len(data)
+		t.count(client, s, result)
+	}
+}
+
+func (t *Table) count(client wire.ClientID, s fsop.Summary, result []byte) {
 	var call Counts
 	switch {
 	case s.ChangesLocks():

@@ -134,11 +134,15 @@ func (a *attacker) write(size int) fsop.Args {
 }
 
 // orderedOp encodes an operation with an fsop.Order, which earlier releases do not know. The order may
-// come too early, name a request that never comes, precede a kind that has none, or be cut short.
+// come too early, name a request that never comes, precede a bundle or a kind that has none, or be cut short.
 func (a *attacker) orderedOp() []byte {
 	order := &fsop.Order{
 		Size:  pick[uint64](a.rng, 0, 1<<20, math.MaxUint64),
 		After: chain.Name{Slot: pick[uint32](a.rng, 0, 1, math.MaxUint32), Number: pick(a.rng, 0, a.number, math.MaxUint64)},
+	}
+	if a.rng.IntN(4) == 0 {
+		bundle, _ := fsop.AppendBundle(nil, []*fsop.Op{{Args: a.write(100)}, {Args: a.write(fsop.PageSize)}}, order)
+		return bundle[:len(bundle)-a.rng.IntN(2)]
 	}
 	op := fsop.AppendArrival(nil, &fsop.Arrival{Order: order})
 	if a.rng.IntN(4) == 0 {

@@ -68,6 +68,10 @@ func (c writeCounter) ExecutePaged(client wire.ClientID, op []byte, pages wire.P
 	if fsop.Summarise(op).Kind == fsop.KindWrite {
 		c.writes.Add(1)
 	}
+	bundle, _ := fsop.CutBundle(op)
+	for range bundle.All() {
+		c.writes.Add(1)
+	}
 	return c.Service.ExecutePaged(client, op, pages, choice)
 }
 

@@ -1,0 +1,63 @@
+package fsstate
+
+import "bfsd/internal/core/fsop"
+
+// bundleIn returns the bundle that a request is, if the rules in force know those.
+func (v reader) bundleIn(request []byte) (_ fsop.EncodedBundle, ok bool) {
+	if v.State.Rules < fsop.RulesBundles {
+		return fsop.EncodedBundle{}, false
+	}
+	return fsop.CutBundle(request)
+}
+
+// executeBundle runs the Writes of a bundle one after the other, and returns their results. Their
+// effects add up.
+func (fs *FS) executeBundle(via FrontEnd, b fsop.EncodedBundle, pages Pages, now Time) (results []byte) {
+	fs.effects.Reset()
+	paged := len(pages.Digests)*PageSize == b.Bytes()
+	var run bundleRun
+	at := 0
+	for head, data := range b.All() {
+		fs.encoding = append(append(fs.encoding[:0], head...), data...)
+		c := call{via: via, wants: asReply, bundled: true}
+		c.decode(fs.view().arrived(fs.encoding))
+		first, end := at/PageSize, (at+len(data))/PageSize
+		if s := run.admit(&c, len(data)); s != OK {
+			c.result = NewResult(KindWrite, s)
+		} else {
+			if paged && at%PageSize == 0 {
+				fsop.UseBundledDigests(c.op, c.encoded, pages.Labels[first*fsop.LabelSize:end*fsop.LabelSize], pages.Digests[first:end])
+			}
+			fs.execute(&c, now)
+			run.unfinished = c.result != nil && c.result.Code() == EAGAIN
+		}
+		results = fsop.AppendBundledResult(results, fs.state.encodeOutcome(&c))
+		at += len(data)
+	}
+	return results
+}
+
+// bundleRun bounds the work of a bundle. A Write may first have to clear a step of a truncated file
+// (Op.Rest), and a request may take only one such step.
+type bundleRun struct {
+	file       *Handle // of the first Write
+	unfinished bool    // the last Write has ended with EAGAIN
+}
+
+// admit returns why a call of the bundle does not execute, or OK. carried is the length of its data.
+func (r *bundleRun) admit(c *call, carried int) Status {
+	if c.err != nil {
+		return EBADOP
+	}
+	w, writes := c.op.Args.(*Write)
+	if writes && r.file == nil {
+		r.file = &w.Object
+	}
+	switch {
+	case !writes || len(w.Data) != carried || w.Object != *r.file:
+		return EBADOP
+	case r.unfinished:
+		return EAGAIN
+	}
+	return OK
+}
