@@ -2,9 +2,10 @@
 // Of version 4.2 (RFC 7862) it has holes, copies within the server and extended attributes (RFC
 // 8276). A minor version (minor.go) is served once its feature level is in force (level.go).
 //
-// A call is a COMPOUND: a list of operations on a current file handle. Each becomes at most one
-// operation of the file system, like a call of version 3, so replicas learn nothing of this
-// protocol, and what both versions change is one state.
+// A call is a COMPOUND: a list of operations on a current file handle. They become the same
+// operations of the file system as the calls of version 3, so replicas learn nothing of this
+// protocol, and what both versions change is one state. Some need several: REMOVE is a Lookup, and
+// then a Remove or Rmdir. Each operation of the file system is atomic, but a COMPOUND is not.
 //
 // # Sessions
 //

@@ -25,8 +25,8 @@ type Cluster struct {
 	Durability Durability     `toml:"durability" comment:"What a replica has done before a message that depends on it leaves:\n  memory  nothing: data survive as long as no more than f replicas fail\n  os      written: survives kill -9 of all replicas\n  disk    synced: survives a power cut of all replicas"`
 
 	Limits        Limits        `toml:"limits" comment:"Size of the file system, the same on all replicas. Past it: 'no space left on device'."`
-	Tunables      Tunables      `toml:"tunables" comment:"How the protocol runs. The defaults are good; all members must use the same."`
-	Optimisations Optimisations `toml:"optimisations" comment:"Switches, all on unless somebody measures what one brings (bench/null). All members must use the same."`
+	Tunables      Tunables      `toml:"tunables" comment:"How the protocol runs. The defaults are good.\nThe timeouts, clock_skew_ms and batch_window may differ between replicas. Change the others on all together: see docs/configuration.md."`
+	Optimisations Optimisations `toml:"optimisations" comment:"Switches, all on unless somebody measures what one brings (bench/null).\ndigest_replies, following and piggyback may differ between replicas. Change the others on all together: see docs/configuration.md."`
 	Recovery      Recovery      `toml:"recovery" comment:"Proactive recovery: each replica starts itself again once in a period, in turn, whether it seems to need it or not."`
 	Genesis       *Genesis      `toml:"genesis,omitempty" comment:"The state that the cluster began with, where that was a backup (bfsd import). A replica with another one does not belong to this cluster.\n  sequence  the checkpoint that it counts as\n  root      its digest, in hex"`
 	Epoch         Epoch         `toml:"epoch,omitzero" comment:"How often bfsd member has changed the replicas, and the checkpoint at which those below began. Never change it."`

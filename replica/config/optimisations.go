@@ -3,7 +3,8 @@ package config
 import "bfsd/replica/wire"
 
 // Optimisations switches each optimisation of the protocol separately, to measure its effect (bench/null). Every
-// combination is safe, but all members must use the same.
+// combination is safe. DigestReplies, Following and Piggyback may differ between replicas; the
+// others must be equal on all.
 type Optimisations struct {
 	MACs          bool `toml:"macs" comment:"Clients prove a request with a MAC for each replica; off: with a signature, which costs some hundred times as much."`
 	Batching      bool `toml:"batching" comment:"Under load requests are ordered together, batch_window batches at a time; off: each by itself, at once."`
