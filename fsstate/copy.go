@@ -4,12 +4,14 @@ import (
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
+	"bfsd/fsstate/internal/pieces"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/tree"
 )
 
-// Copy is a part of another process's file system: names, attributes, and the contents of small files. It answers queries by the
-// same code as the whole one, and says when it lacks something. Its owner decides what is up to date (internal/client/cache).
+// Copy is a part of another process's file system: names, attributes, the contents of small files,
+// and pieces of large ones. It answers queries by the same code as the whole one, and says when it
+// lacks something. Its owner decides what is up to date (internal/client/cache).
 //
 // Any number of goroutines may call Answer at the same time, but nothing else meanwhile.
 type Copy struct {
@@ -22,19 +24,24 @@ type Copy struct {
 	page   [PageSize]byte    // a buffer
 	large  map[uint64]uint32 // directories whose entries take more bytes than this
 	missed map[uint64]uint64 // of whole directories: entries that were asked for again, by name or in pages
-	ahead  []piece           // of large files, the oldest first
+
+	pieces    pieces.Index // of large files
+	piecesMax uint64       // their memory, in bytes
 }
 
 // NewCopy returns an empty copy.
 func NewCopy() *Copy {
-	c := new(Copy)
+	c := &Copy{piecesMax: AheadMax}
 	c.Clear()
 	return c
 }
 
 // Clear drops everything.
 func (c *Copy) Clear() {
-	*c = Copy{tree: tree.New(), whole: map[uint64]bool{}, filled: map[uint64]bool{}, large: map[uint64]uint32{}, missed: map[uint64]uint64{}}
+	*c = Copy{
+		tree: tree.New(), whole: map[uint64]bool{}, filled: map[uint64]bool{}, large: map[uint64]uint32{}, missed: map[uint64]uint64{},
+		piecesMax: c.piecesMax,
+	}
 }
 
 // Len returns the number of pairs in the copy, and Size their size in bytes.
@@ -134,7 +141,7 @@ func (c *Copy) Drop(ino uint64) {
 	delete(c.filled, ino)
 	delete(c.large, ino)
 	delete(c.missed, ino)
-	c.dropPieces(ino)
+	c.pieces.Drop(ino)
 }
 
 // Taking says what a copy does with a change to an object.

@@ -12,37 +12,63 @@ import (
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 
-// Answer answers a front end's operation, and returns the objects that it has looked at. If the result
-// is nil, the copy cannot answer; if learn is not nil then, that operation's result may help. The
-// caller must not change the result.
-func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
-	result, on, ask := c.Try(via, op)
-	if fill, first := ask.(*fsop.Fill); first {
-		ask = fill.Observe(true)
-	}
-	learn, _ = ask.(*Observe)
-	return result, on, learn
+// Outcome says what a Copy can do about an operation.
+type Outcome int
+
+// The outcomes.
+const (
+	Unanswered Outcome = iota // only the replicas can answer
+	Answered                  // the copy has answered
+	Learnable                 // the copy may answer once it has learned more
+)
+
+// Attempt is what a Copy has made of an operation. The zero value is Unanswered.
+type Attempt struct {
+	Outcome Outcome
+	Result  Result     // if Answered; the caller must not change it
+	Learn   Args       // if Learnable: a Fill, or an Observe at feature levels without that
+	On      []Relative // the objects that the copy has looked at, whatever the outcome
 }
 
-// Try is Answer, but asks for a Fill unless the copy has begun with an Observe.
-func (c *Copy) Try(via FrontEnd, op *Op) (result Result, on []Relative, learn Args) {
+// Attempt tries to answer a front end's operation.
+func (c *Copy) Attempt(via FrontEnd, op *Op) Attempt {
 	if !c.covers(op) {
-		return nil, nil, nil
+		return Attempt{Outcome: Unanswered}
 	}
 	if !c.begun {
-		return nil, nil, c.wanted(op)
+		return Attempt{Outcome: Learnable, Learn: c.wanted(op)}
 	}
 	files, d := inodes.View{Reader: c.tree.Reader(), State: &c.state}.Watching(partial{c})
 	v := reader{View: files, members: &nobody}
 	asked := call{via: via, op: v.own(op)}
 	v.answer(&asked)
-	switch {
-	case !d.Lacking && !c.lacksTarget(op.Args):
-		return asked.result, d.Read, nil
-	case d.Unread:
-		return nil, d.Read, nil
+	if !d.Lacking && !c.lacksTarget(op.Args) {
+		return Attempt{Outcome: Answered, Result: asked.result, On: d.Read}
 	}
-	return nil, d.Read, c.narrow(c.wanted(op), asked.result, d.Missing)
+	if d.Unread {
+		return Attempt{Outcome: Unanswered, On: d.Read}
+	}
+	learn, helps := c.narrow(c.wanted(op), asked.result, d.Missing)
+	if !helps {
+		return Attempt{Outcome: Unanswered, On: d.Read}
+	}
+	return Attempt{Outcome: Learnable, Learn: learn, On: d.Read}
+}
+
+// Try returns the fields of an Attempt. Those that its outcome lacks are nil.
+func (c *Copy) Try(via FrontEnd, op *Op) (result Result, on []Relative, learn Args) {
+	a := c.Attempt(via, op)
+	return a.Result, a.On, a.Learn
+}
+
+// Answer is Try, but asks for an Observe instead of a Fill.
+func (c *Copy) Answer(via FrontEnd, op *Op) (result Result, on []Relative, learn *Observe) {
+	a := c.Attempt(via, op)
+	if fill, fills := a.Learn.(*fsop.Fill); fills {
+		a.Learn = fill.Observe(true)
+	}
+	learn, _ = a.Learn.(*Observe)
+	return a.Result, a.On, learn
 }
 
 // covers reports whether the copy can answer an operation, at least after a Fill.
@@ -54,8 +80,8 @@ func (c *Copy) covers(op *Op) bool {
 		return false
 	}
 	switch a := op.Args.(type) {
-	case *Read: // the result of the read itself will help: see LearnContents
-		return c.filled[a.Object.Ino] || c.hasPieces(a.Object.Ino)
+	case *Read: // the result of the read itself will help: see LearnContents and LearnPiece
+		return c.filled[a.Object.Ino] || c.pieces.Holds(a.Object.Ino)
 	case *Lookup: // the copy knows nothing of snapshots
 		return a.Name != SnapshotDir && a.Name != c.hidden
 	}
@@ -83,27 +109,27 @@ func (c *Copy) wanted(op *Op) *fsop.Fill {
 }
 
 // narrow leaves out the entries that the copy has or cannot get, given an incomplete result and the
-// inodes that were missing for it. It returns nil if the operation itself is the better question.
-func (c *Copy) narrow(ask *fsop.Fill, incomplete Result, missing []uint64) Args {
+// inodes that were missing for it. helps is false if the operation itself is the better question.
+func (c *Copy) narrow(ask *fsop.Fill, incomplete Result, missing []uint64) (_ Args, helps bool) {
 	dir := ask.Object.Ino
 	tooLarge := ask.Entries > 0 && c.large[dir] >= ask.Entries
 	listing, lists := incomplete.(*ReadDirResult)
 	switch old := c.state.Rules < fsop.RulesFill; {
 	case tooLarge && (old || lists):
-		return nil
+		return nil, false
 	case old:
-		return ask.Observe(c.state.Policy != nil && !c.state.Policy.WholeTree())
+		return ask.Observe(c.state.Policy != nil && !c.state.Policy.WholeTree()), true
 	case lists && c.whole[dir] && listing.Status == OK:
 		i := slices.IndexFunc(listing.Entries, func(e DirEntry) bool { return slices.Contains(missing, e.Ino) })
 		if i >= 0 && slices.Min(missing) == slices.Max(missing) {
 			ask.Entries, ask.Name = 0, listing.Entries[i].Name
 		} else if listing.Dir.Size >= listedFrom && !c.worn(dir) {
-			return nil // see LearnListing
+			return nil, false // see LearnListing
 		}
 	case tooLarge, c.whole[dir] && !c.worn(dir):
 		ask.Entries = 0
 	}
-	return ask
+	return ask, true
 }
 
 // worn reports whether the misses in a whole directory have cost about half as much as learning it again.

@@ -26,8 +26,8 @@ func newContents(args Args) bool {
 
 // applyContents takes what a change did to the contents of a file, whose record after the change is n.
 func (c *Copy) applyContents(op *Op, n *inodes.Inode, file Taking, take func(ino uint64) Taking) {
-	w, writes := op.Args.(*Write)
-	if n.Type != TypeRegular || !writes && !newContents(op.Args) {
+	_, writes := op.Args.(*Write)
+	if n.Type != TypeRegular || (!writes && !newContents(op.Args)) {
 		return
 	}
 	how := take(Contents(n.Ino))
@@ -36,18 +36,36 @@ func (c *Copy) applyContents(op *Op, n *inodes.Inode, file Taking, take func(ino
 	}
 	switch {
 	case how != Take && how != Drop:
-	case how == Drop, n.Size > ContentsMax, fsop.Bundled(op) != nil: // any of its writes may have failed
+	case how == Drop:
 		c.dropContents(n.Ino)
-	case !writes:
+	case writes:
+		c.dropWritten(n.Ino, op)
+		c.writeSmall(n, op)
+	default:
 		c.dropContents(n.Ino)
-		c.filled[n.Ino] = n.Size == 0 // an empty file has no pages
+		if n.Size == 0 { // an empty file has no pages
+			c.filled[n.Ino] = true
+		}
+	}
+}
+
+// writeSmall applies a Write to the contents of a small file, if the copy has them.
+func (c *Copy) writeSmall(n *inodes.Inode, op *Op) {
+	switch {
+	case n.Size > ContentsMax, fsop.Bundled(op) != nil: // any of its writes may have failed
+		c.dropSmall(n.Ino)
 	case c.filled[n.Ino]:
+		w := op.Args.(*Write)
 		inodes.PutPages(c.tree, &c.page, n.Ino, w.Offset, w.Data)
 	}
 }
 
 func (c *Copy) dropContents(ino uint64) {
-	c.dropPieces(ino)
+	c.pieces.Drop(ino)
+	c.dropSmall(ino)
+}
+
+func (c *Copy) dropSmall(ino uint64) {
 	if c.filled[ino] {
 		c.tree.DeleteRange(layout.PageKey(ino, 0), layout.PageKey(ino, ContentsMax/PageSize))
 		delete(c.filled, ino)

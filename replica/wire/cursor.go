@@ -187,6 +187,10 @@ const (
 	replyFieldsWatching  = replyFieldsFollowing + 3
 )
 
+// aliasedEffectsMax bounds the effects beside a result that aliases its frame, in bytes. Caches keep
+// results, and a faulty replica could otherwise pad them with memory that no limit counts.
+const aliasedEffectsMax = 512
+
 func decodeReply(b []byte) (Message, error) {
 	r, c := new(Reply), newCursor(b)
 	fields, _ := c.Array(replyFieldsWatching)
@@ -203,6 +207,9 @@ func decodeReply(b []byte) (Message, error) {
 	}
 	if fields == replyFieldsWatching {
 		r.Table, r.Recalls, r.Watched = c.Uint64(), c.Uint64(), c.Bool()
+	}
+	if len(r.Effects) > aliasedEffectsMax {
+		r.Result = slices.Clone(r.Result)
 	}
 	return r, c.Done()
 }

@@ -13,6 +13,8 @@ type Partial interface {
 	HasEntries(dir uint64) bool
 	// HasPages reports whether the tree has all pages of a file.
 	HasPages(ino uint64) bool
+	// HasPiece reports whether the cache has a large file's bytes from one offset up to another.
+	HasPiece(ino, from, to uint64) bool
 	// Piece returns count bytes of a large file if the cache has them in one piece, otherwise nil.
 	Piece(ino, offset, count uint64) []byte
 	// ReadPieces copies bytes of a large file to data, and reports whether the cache has them all.
@@ -92,10 +94,10 @@ func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.copy.HasEntri
 
 func (d *Needed) xattrs(n *Inode) { d.Lacking, d.Unread = true, n.Xattrs > XattrsCached }
 
-// lacks reports whether the copy lacks a byte of a file, and notes that. A read that begins there
+// lacks reports whether the copy lacks any of count bytes of a file, and notes that. Such a read
 // needs no room for its result.
-func (d *Needed) lacks(ino, offset uint64) bool {
-	if !d.copy.HasPages(ino) && d.copy.Piece(ino, offset, 1) == nil {
+func (d *Needed) lacks(ino, offset, count uint64) bool {
+	if !d.copy.HasPages(ino) && !d.copy.HasPiece(ino, offset, offset+count) {
 		d.Lacking, d.Unread = true, true
 	}
 	return d.Unread

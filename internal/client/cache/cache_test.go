@@ -58,7 +58,7 @@ func TestAFullCacheDropsWhatWasUsedLeast(t *testing.T) {
 	w.stat(files...)
 	w.stat(files[:20]...)
 	most := w.c.size() / 2
-	w.c.shrink(most)
+	w.c.shrinkRecords(most)
 	if size := w.c.size(); size > most || size < most*9/10 {
 		t.Errorf("%d bytes stay of at most %d", size, most)
 	}

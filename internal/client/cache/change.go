@@ -81,6 +81,17 @@ func (c *Cache) settle(op *fsstate.Op, touches []lease.Object, out *client.Outco
 // apply takes the effects of a change, and reports whether they are well formed.
 func (c *Cache) apply(op *fsstate.Op, out *client.Outcome, now int64) bool {
 	take := func(ino uint64) fsstate.Taking { return c.taking(ino, out, now) }
+	if file, late := c.overtaken(op, out.At); late {
+		take = func(ino uint64) fsstate.Taking {
+			switch ino {
+			case file:
+				return fsstate.Ignore
+			case fsstate.Contents(file):
+				return fsstate.Take
+			}
+			return c.taking(ino, out, now)
+		}
+	}
 	return c.files.Apply(op, out.Effects, take, c.leases.Drop)
 }
 

@@ -9,6 +9,9 @@
 // releases cannot disagree about them.
 //
 // Large files are read ahead (ahead.go). Kernel clients ask for one or two pieces at a time, so the
-// network to the replicas would be idle while a piece goes on to the client. The pieces are parts of
-// their file, under its watch. Nothing is read ahead of a file that others keep changing.
+// network to the replicas would be idle while a piece goes on to the client. Nothing is read ahead
+// of a file that others keep changing.
+//
+// The pages of a large file stay once they are read (pages.go), as its parts and under its watch.
+// Written data do not: the writer's kernel has them, and an upload would displace what others read.
 package cache

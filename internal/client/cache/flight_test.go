@@ -102,7 +102,8 @@ func (w *flights) land(i int) {
 
 // compare checks the cache's answer against the file system's, or lets the cache learn.
 func (w *flights) compare(op *fsstate.Op) {
-	got, learn := w.c.answer(op)
+	attempt := w.c.answer(op)
+	got, learn := attempt.Result, attempt.Learn
 	switch {
 	case got != nil:
 		w.answered++
@@ -160,7 +161,7 @@ func (w *flights) step() {
 	case n < 453:
 		w.setPolicy()
 	case n < 463:
-		w.c.shrink(w.c.size() * 8 / 10)
+		w.c.shrinkRecords(w.c.records() * 8 / 10)
 	case n < 473:
 		w.now += 20 * term
 	case n < 483:

@@ -14,6 +14,8 @@ const (
 	usualBytes = 256 << 20
 	// recordBytes is what a record takes beyond its size.
 	recordBytes = 200
+	// Records leave fsstate.AheadMax to the pages of large files, but at most 1/pagesShare of the cache.
+	pagesShare = 4
 )
 
 // limit returns the cache's bytes. It reads the runtime's limit each time, because that can fall.
@@ -28,13 +30,24 @@ func limitIn(memory int64, via fsstate.FrontEnd) uint64 {
 }
 
 // size returns the memory of files and the ledger. It needs both locks.
-func (c *Cache) size() uint64 {
+func (c *Cache) size() uint64 { return c.records() + c.files.PieceBytes() }
+
+// records is size without the pages of large files.
+func (c *Cache) records() uint64 {
 	return c.files.Size() + c.files.Len()*recordBytes + c.leases.Bytes()
 }
 
-// shrink drops the objects that were used least recently, until the rest fits. It needs both locks.
+// shrink drops what was used least recently, until the rest fits. It needs both locks.
+//
+// Pages of large files get the memory that records do not take, so no scan evicts a record. Records
+// always leave enough for reading ahead.
 func (c *Cache) shrink(most uint64) {
-	for c.size() > most {
+	c.shrinkRecords(most - min(fsstate.AheadMax, most/pagesShare))
+	c.files.LimitPieces(most - min(most, c.records()))
+}
+
+func (c *Cache) shrinkRecords(most uint64) {
+	for c.records() > most {
 		o, ok := c.leases.LeastUsed()
 		if !ok {
 			return

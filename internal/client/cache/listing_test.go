@@ -125,7 +125,7 @@ func TestWhatListingsBringIsRightInAnyOrderOfResults(t *testing.T) {
 			}
 			w.now += w.Int64N(term / 20)
 			if w.IntN(40) == 0 {
-				w.c.shrink(w.c.size() / 2)
+				w.c.shrinkRecords(w.c.records() / 2)
 			}
 		}
 		answered += w.answered

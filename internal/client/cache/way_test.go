@@ -53,7 +53,7 @@ func TestAChangedFileIsLearnedAloneForAListing(t *testing.T) {
 	w.use(list)
 	w.other(&fsstate.Write{Object: files[3], Data: []byte("news")})
 	w.now += term
-	_, ask := w.c.answer(&fsstate.Op{Args: list})
+	ask := w.c.answer(&fsstate.Op{Args: list}).Learn
 	if a, _ := fsop.AsFill(ask); a != (fsop.Fill{Object: dir, Name: "file3"}) {
 		t.Errorf("the cache asks for %+v", a)
 	}

@@ -190,12 +190,28 @@ func (l *Ledger) Learn(o Object, at Place) bool {
 // other, and that of an earlier state fits unless this client has changed the object since: another
 // one's change recalls it. A change in flight that the part may show will be Missed.
 func (l *Ledger) LearnPart(o Object, at Place) bool {
-	e := l.known[o]
-	if e == nil || e.void || at.before(l.floorOf(o)) || at.before(e.since) || at.before(e.own) {
+	if !l.Fits(o, at) {
 		return false
 	}
-	l.advance(e, at)
+	l.advance(l.known[o], at)
 	return true
+}
+
+// Fits is LearnPart for a part from which each change only removes what it touches. It does not
+// matter whether such a part shows a change in flight, so that change is not Missed.
+func (l *Ledger) Fits(o Object, at Place) bool {
+	e := l.known[o]
+	if e == nil || e.void {
+		return false
+	}
+	return !at.before(l.floorOf(o)) && !at.before(e.since) && !at.before(e.own)
+}
+
+// Overtaken reports whether the cache has an object with a later change of this client than the one
+// at a place.
+func (l *Ledger) Overtaken(o Object, at Place) bool {
+	e := l.known[o]
+	return e != nil && !e.void && at.before(e.own)
 }
 
 // floorOf returns the place up to which an object may have changed without a trace in its entry.

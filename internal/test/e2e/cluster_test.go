@@ -181,7 +181,7 @@ func (c *cluster) metrics(id int) string {
 func (c *cluster) metricsAt(page string) string {
 	c.T.Helper()
 	web := &http.Client{Transport: &http.Transport{DisableCompression: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return c.Network.Dial(ctx, addr)
+		return c.Dial(ctx, addr)
 	}}}
 	defer web.CloseIdleConnections()
 	resp, err := web.Get("http://" + page + "/metrics")

@@ -90,7 +90,13 @@ func dialAs(t *testing.T, dir string, gateway wire.ClientID) *client.Client {
 // peakMemory is the most resident memory that a process has had, in bytes.
 func peakMemory(t *testing.T, pid int) int {
 	t.Helper()
-	_, rest, _ := strings.Cut(kit.Read(t, fmt.Sprintf("/proc/%d/status", pid)), "VmHWM:")
+	return memoryOf(t, pid, "VmHWM:")
+}
+
+// memoryOf returns a size from a process's status, in bytes.
+func memoryOf(t *testing.T, pid int, field string) int {
+	t.Helper()
+	_, rest, _ := strings.Cut(kit.Read(t, fmt.Sprintf("/proc/%d/status", pid)), field)
 	var kib int
 	_, err := fmt.Sscan(rest, &kib)
 	kit.Must(t, err)

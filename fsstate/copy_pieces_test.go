@@ -2,9 +2,13 @@ package fsstate
 
 import (
 	"bytes"
+	"math"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
+
+	"bfsd/internal/core/fsop"
 )
 
 // largeCopied makes a file of n bytes, and a copy that knows its attributes. always lets the copy take everything.
@@ -66,7 +70,7 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 		}
 	}
 
-	// A change of the attributes shows in the answer, a change of the contents ends the pieces.
+	// A change of the attributes shows in the answer, and a write ends its own page.
 	change := func(args Args) {
 		op := &Op{Args: args}
 		w.fs.Execute(EncodeOp(op), 3)
@@ -83,6 +87,38 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 	if got, _, _ := c.Answer(FirstGateway, op); got != nil {
 		t.Error("after a write, the copy answers from old pieces")
 	}
+	op, want = query(piece+PageSize, piece)
+	if got, _, _ := c.Answer(FirstGateway, op); !same(got, want) {
+		t.Error("after a write, the copy does not answer about the other pages like the file system")
+	}
+	change(&Deallocate{Object: file, Offset: 2 * piece, Length: 1})
+	if got, _, _ := c.Answer(FirstGateway, op); got != nil {
+		t.Error("after a hole was punched, the copy answers from old pieces")
+	}
+}
+
+func TestABundleTakesThePagesOfAllItsWrites(t *testing.T) {
+	w, c, file := largeCopied(t, IOMax)
+	all := &Read{Object: file, Count: IOMax}
+	r, _ := w.fs.Ask(FirstGateway, &Op{Args: all})
+	c.LearnPiece(all, r.(*ReadResult), always)
+	var writes []*Op
+	for _, offset := range []uint64{7 * PageSize, math.MaxUint64, 3*PageSize - 1} { // the second fails
+		writes = append(writes, &Op{Args: &Write{Object: file, Offset: offset, Data: []byte("new")}})
+	}
+	request, _ := fsop.AppendBundle(nil, writes, new(fsop.Order))
+	w.fs.Execute(request, 3)
+	_, _, what := w.fs.Effects(true)
+	c.Apply(fsop.Bundle(writes), what, func(uint64) Taking { return Take }, func(uint64) {})
+	var gone []uint64
+	for number := range uint64(IOMax / PageSize) {
+		if !c.HasPiece(file.Ino, number*PageSize, (number+1)*PageSize) {
+			gone = append(gone, number)
+		}
+	}
+	if want := []uint64{2, 3, 7}; !slices.Equal(gone, want) {
+		t.Errorf("the pages %v are gone, want %v", gone, want)
+	}
 }
 
 // A front end asks its copy first for each piece of a large file. A miss must not make as much garbage as the read itself.
@@ -93,7 +129,7 @@ func TestAMissTakesNoRoomForItsResult(t *testing.T) {
 	c.LearnPiece(first, r.(*ReadResult), always)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got, _, _ := c.Answer(FirstGateway, &Op{Args: &Read{Object: file, Offset: IOMax, Count: IOMax}})
+	got, _, _ := c.Answer(FirstGateway, &Op{Args: &Read{Object: file, Offset: IOMax / 2, Count: IOMax}})
 	runtime.ReadMemStats(&after)
 	if taken := after.TotalAlloc - before.TotalAlloc; got != nil || taken > IOMax/2 {
 		t.Errorf("the copy answers: %t, and takes %d bytes", got != nil, taken)
@@ -104,14 +140,10 @@ func TestAMissTakesNoRoomForItsResult(t *testing.T) {
 func TestACopyKeepsFewPieces(t *testing.T) {
 	_, c, file := largeCopied(t, 1<<20)
 	for i := range 3 * AheadMax / IOMax {
-		result := &ReadResult{Attr: &Attr{Type: TypeRegular, Size: 1 << 30}, Data: make([]byte, IOMax)}
+		result := &ReadResult{Attr: &Attr{Type: TypeRegular, Nlink: 1, Size: 1 << 30}, Data: make([]byte, IOMax)}
 		c.LearnPiece(&Read{Object: file, Offset: uint64(i) * IOMax, Count: IOMax}, result, always)
 	}
-	size := 0
-	for _, p := range c.ahead {
-		size += len(p.data)
-	}
-	if size > AheadMax || size < AheadMax/2 {
+	if size := c.PieceBytes(); size > AheadMax || size < AheadMax/2 {
 		t.Errorf("the copy keeps %d bytes, want almost %d", size, AheadMax)
 	}
 }
