@@ -46,6 +46,10 @@
 //   - what a truncation frees can be written again;
 //   - no abandoned append changes what was confirmed later.
 //
+// Worlds of both kinds have a database (pages_test.go): a large file whose pages all gateways read and
+// keep, while two writers change scattered ones with many WRITEs in flight. Each page's history must be
+// linearizable, and no write that a limit has refused may show.
+//
 // In half of the worlds of both kinds, a further host uploads files, with many WRITEs of mixed sizes in
 // flight on a narrow uplink (uploader_test.go). It loses its power at random moments, with a gateway of
 // its own or in front of a shared one (uphost_test.go), and resumes from the file's size. Readers on the

@@ -141,7 +141,7 @@ func (r *reader) ask(ctx context.Context, questions ...question) error {
 		if err := r.versions.check(q, got, oldest); err != nil {
 			return fmt.Errorf("at %s, in %v: %w", r.gateway.Name, took, err)
 		}
-		r.hits.count(r.kindsOf(q, m, status), took < 100*time.Microsecond) // no replica is that near
+		r.hits.count(r.kindsOf(q, m, status), took < cachedWithin)
 	}
 	return nil
 }
@@ -253,6 +253,9 @@ func listOnce(ctx context.Context, c *nfsclient.Client, dir inode) ([]nfs3.Entry
 	}
 	return res.Entries, nil
 }
+
+// cachedWithin tells a cache's answers from others: no replica is that near.
+const cachedWithin = 100 * time.Microsecond
 
 const rootListings = "listings of an export's root"
 

@@ -47,7 +47,7 @@ func TestWorlds(t *testing.T) {
 			case seed%rushEvery == 0:
 				drawRush(seed).run(t)
 			case livesAtLimit(seed):
-				live(t, seed, func(w *life, rng *rand.Rand) { w.runAtLimit(rng, met) })
+				live(t, seed, func(w *life, rng *rand.Rand) { w.runAtLimit(rng, met, hits) })
 			default:
 				live(t, seed, func(w *life, rng *rand.Rand) { w.run(rng, hits) })
 			}

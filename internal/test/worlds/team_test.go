@@ -39,7 +39,7 @@ type team struct {
 }
 
 // runAtLimit is run for a world at a limit.
-func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts) {
+func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts, hits *hits) {
 	restorePrimary := w.levelPrimary()
 	clerk := w.newClerk(fork(rng))
 	if w.Options.Cluster == nil { // a user's settings
@@ -47,6 +47,8 @@ func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts) {
 	}
 	team := w.newTeam(clerk, rng, met)
 	appender := team.newAppender()
+	database := w.newDatabase(hits)
+	database.refused = team.limit.refusesWrite
 	var writers []*writer
 	for i := range w.mounts {
 		writers = append(writers, team.newWriter(i, rng))
@@ -67,11 +69,13 @@ func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts) {
 	if uploads(w.Options.Seed) {
 		users.add(rand.New(rand.NewPCG(w.Options.Seed, 4)), uploadPause, team.uploading(w.newUploader(teamUID)))
 	}
+	database.join(users, func(ctx context.Context, step func() error) error { return team.inTurn(ctx, besideOthers, step) })
 	users.runThroughFaults(rng, appender.checkBy)
 	if w.T.Failed() { // a user has stopped in the middle of a job
 		return
 	}
 
+	w.Must(database.close(w.Context()))
 	w.Must(team.limit.leave(w.Context(), ampleSpace))
 	for _, u := range writers {
 		w.Must(u.resumeAll(w.Context(), rng))

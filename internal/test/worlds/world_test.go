@@ -109,6 +109,7 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	if w.Options.Cluster == nil { // a user's settings
 		w.checkService(clerk)
 	}
+	database := w.newDatabase(hits)
 	editor := w.newEditor(clerk, hits)
 	users := w.newUserGroup()
 	defer users.abandon()
@@ -136,7 +137,9 @@ func (w *life) run(rng *rand.Rand, hits *hits) {
 	if uploads(w.Options.Seed) {
 		users.add(rand.New(rand.NewPCG(w.Options.Seed, 4)), uploadPause, w.newUploader(0).step)
 	}
+	database.join(users, func(_ context.Context, step func() error) error { return step() })
 	users.runThroughFaults(rng, registers.readAll)
+	w.Must(database.close(w.Context()))
 	w.Must(streamer.check(w.Context(), w.mounts[0], len(streamer.content)))
 	w.Must(clerk.verify(w.Context()))
 	w.awaitEqual()
