@@ -40,6 +40,8 @@ func TestTheComparisonShowsLostJobsToo(t *testing.T) {
 	for _, want := range []string{
 		"| writing 200 MiB | 2.0 s | 1.0 s | 4.0 s |",
 		"| 200 locks | 2.00 (2.00–2.00) | 1.00 (1.00–1.00) | 4.00 (4.00–4.00) | ×2.00, **slower** | ×0.50, faster |",
+		"| reading 200 pages at random, cold | 2.00 (2.00–2.00) | 1.00 (1.00–1.00) | 4.00 (4.00–4.00) |",
+		"| reading 200 pages at random, warm | 2.00 | 1.00 | 4.00 |",
 		"| per new directory | 0.0 | 0.0 | 0.0 |",
 		"release of gluster@4.2", "release of ceph@4.2",
 	} {

@@ -56,6 +56,7 @@ var jobs = map[Phase]job{
 	PhaseReadLarge:    {"", largeFile, (*everyday).readLarge},
 	PhaseCopyLarge:    {"cp", largeFile, (*everyday).copyLarge},
 	PhaseRandomReads:  {"", largeFile, (*everyday).randomReads},
+	PhaseWarmReads:    {"", largeFile, (*everyday).warmReads},
 	PhaseRandomWrites: {"", largeFile, (*everyday).randomWrites},
 	PhaseAppends:      {"", "", (*everyday).syncedAppends},
 	PhaseLocks:        {"", "", (*everyday).locks},

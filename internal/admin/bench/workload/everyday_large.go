@@ -75,8 +75,18 @@ func (e *everyday) fillPage(number int, rewritten bool, page []byte) {
 	binary.LittleEndian.PutUint64(page, stamp(block, inBlock))
 }
 
-// randomReads reads one page at a time, past the client's cache and its read-ahead.
+// randomReads reads pages that nobody has read yet.
 func (e *everyday) randomReads(ctx context.Context, r *phaseRun) (float64, error) {
+	return e.readPages(ctx, r, PhaseRandomReads, e.randomPages(randomReadsPerScale*e.w.Scale))
+}
+
+// warmReads reads as many, after readLarge. They are drawn anew, so that randomReads hardly helps.
+func (e *everyday) warmReads(ctx context.Context, r *phaseRun) (float64, error) {
+	return e.readPages(ctx, r, PhaseWarmReads, e.randomPages(randomReadsPerScale*e.w.Scale + 1)[1:])
+}
+
+// readPages reads one page at a time, past the client's cache and its read-ahead.
+func (e *everyday) readPages(ctx context.Context, r *phaseRun, p Phase, pages []int) (float64, error) {
 	// Direct reads from a local disk need an aligned buffer.
 	got, err := unix.Mmap(-1, 0, pageBytes, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
@@ -84,7 +94,6 @@ func (e *everyday) randomReads(ctx context.Context, r *phaseRun) (float64, error
 	}
 	defer func() { _ = unix.Munmap(got) }() // fails only for memory that is not mapped
 	want := make([]byte, pageBytes)
-	pages := e.randomPages(randomReadsPerScale * e.w.Scale)
 	read := func(f *os.File, number int) error {
 		if _, err := f.ReadAt(got, int64(number)*pageBytes); err != nil {
 			return err
@@ -94,7 +103,7 @@ func (e *everyday) randomReads(ctx context.Context, r *phaseRun) (float64, error
 	}
 	err = withFile(path.Join(r.root, largeFile), os.O_RDONLY, func(f *os.File) error {
 		bypassCache(f)
-		return eachCall(ctx, r, PhaseRandomReads, len(pages), func(i int) error {
+		return eachCall(ctx, r, p, len(pages), func(i int) error {
 			return r.timed("read a page of", f.Name(), func() error { return read(f, pages[i]) })
 		})
 	})

@@ -43,6 +43,7 @@ const (
 	PhaseReadLarge    Phase = "ReadLarge"
 	PhaseCopyLarge    Phase = "CopyLarge"
 	PhaseRandomReads  Phase = "RandomReads"
+	PhaseWarmReads    Phase = "WarmReads"
 	PhaseRandomWrites Phase = "RandomWrites"
 	PhaseAppends      Phase = "Appends"
 	PhaseLocks        Phase = "Locks"
@@ -107,9 +108,10 @@ var Kinds = []Kind{
 		{name: PhaseGitCommit, after: []Phase{PhaseUntar}, unit: "files/s"},
 		{name: PhaseRemoveTree, after: []Phase{PhaseUntar}, unit: "files/s"},
 		{name: PhaseWriteLarge, unit: "MiB/s"},
+		{name: PhaseRandomReads, after: []Phase{PhaseWriteLarge}, unit: "pages/s"}, // before a gateway has read the file
 		{name: PhaseReadLarge, after: []Phase{PhaseWriteLarge}, unit: "MiB/s"},
 		{name: PhaseCopyLarge, after: []Phase{PhaseWriteLarge}, unit: "MiB/s"},
-		{name: PhaseRandomReads, after: []Phase{PhaseWriteLarge}, unit: "pages/s"},
+		{name: PhaseWarmReads, after: []Phase{PhaseWriteLarge, PhaseReadLarge}, unit: "pages/s"},
 		{name: PhaseRandomWrites, after: []Phase{PhaseWriteLarge}, unit: "pages/s"},
 		{name: PhaseAppends, unit: "appends/s"},
 		{name: PhaseLocks, unit: "locks/s"},
