@@ -56,7 +56,8 @@ func (o *orderedFile) write(ctx context.Context, uid uint32, offset uint64, data
 	}
 	o.calls.Go(func() {
 		r, _, err := o.f.Invoke(ctx, op)
-		if out.err, out.took = err, time.Since(began); err == nil {
+		out.err, out.took = err, time.Since(began)
+		if err == nil {
 			out.status = r.Code()
 		}
 	})

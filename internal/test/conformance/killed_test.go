@@ -2,10 +2,13 @@ package conformance
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/tier"
@@ -20,21 +23,34 @@ func TestProgramsWhileReplicasAreKilled(t *testing.T) {
 	c := startClient(t, s.Network, kernelclient.Auto, version42)
 	c.exhaustive = true
 	for name, work := range map[string]func(*testing.T){
-		"sqlite":   func(t *testing.T) { c.checkProgram(t, "sqlite", 40) },
-		"fio":      func(t *testing.T) { c.checkProgram(t, "pages", 32) },
-		"file I/O": c.checkFileIO,
+		"sqlite": func(t *testing.T) { c.checkProgram(t, "sqlite", 10) },
+		"fio":    func(t *testing.T) { c.checkProgram(t, "pages", 16) },
+		"fsx": func(t *testing.T) {
+			t.Run("histories", c.checkFileIO)
+			c.script("rm -r " + c.mount + "/files")
+		},
 	} {
+		var kills atomic.Uint32
 		ctx, done := context.WithCancel(t.Context())
 		go func() {
 			defer done()
-			t.Run(name, work)
+			for kills.Load() < 4 && !t.Failed() {
+				t.Run(name, work)
+			}
 		}()
-		kills := 0
-		for ; ctx.Err() == nil; kills++ {
-			harness.SignalReplica(t, dir, uint32(kills%4), syscall.SIGKILL)
+		for ctx.Err() == nil {
+			restart(s, dir, kills.Add(1)%4)
 			s.Run("wait", "--config", filepath.Join(dir, "cluster.toml"))
 		}
-		t.Logf("%s: %d replicas were killed", name, kills)
+		t.Logf("%s: %d replicas were killed", name, kills.Load())
 	}
 	s.AwaitEqualRoots(dir)
+}
+
+// restart kills a replica, and starts it again.
+func restart(s *harness.Site, dir string, id uint32) {
+	harness.SignalReplica(s.T, dir, id, syscall.SIGKILL)
+	home := filepath.Join(dir, fmt.Sprint("replica-", id))
+	harness.Await(s.T, "the replica to end", func() bool { return !clusterdir.InUse(home) }, func() string { return "it holds " + home })
+	s.StartReplica(dir, id)
 }
