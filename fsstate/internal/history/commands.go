@@ -78,6 +78,10 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 		for _, q := range o.Exports {
 			say(true, "quota set --export %s", q.Path)
 		}
+	case *fsop.DirQuotaOrder:
+		for _, q := range o.Dirs {
+			say(true, "quota set --dir %s", q.Path)
+		}
 	case *fsop.SnapshotOrder:
 		say(o.Create != "", "snapshot create %s", o.Create)
 		if s := o.Schedule; s != nil {

@@ -58,6 +58,7 @@ func sampleOps() []*Op {
 		&SetSettings{Order: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: sampleConfiguration}, &VoteRoom{Bytes: 1 << 33},
 		&Observe{Object: h, Entries: 4096, Begin: true},
 		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
+		&SetDirQuota{Order: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
 		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
@@ -171,6 +172,8 @@ func sampleResults() map[Kind]Result {
 	samples[KindReadHistory] = &ReadHistoryResult{Head{}, []HistoryChunk{{100, string(record.Append(nil))}}, true, 100, 1}
 	samples[KindListMany] = &ListManyResult{Lists: []ListNamesResult{*samples[KindListNames].(*ListNamesResult)}}
 	samples[KindSumUsage] = &SumUsageResult{Head{}, []UsageSum{{UsageKey{2, 1000}, Usage{3, 4096, 192}}}, []UsageDir{{2, 1, "monday"}}, 4, 5, true}
+	samples[KindSetDirQuota] = &SetDirQuotaResult{Head{ENOTDIR}, 3, 1}
+	samples[KindListDirQuotas] = &ListDirQuotasResult{Head{}, 3, 4, 5, []DirUse{{2, DirQuota{"/a", 1, 2, 3, 4}, 1, 2, 4096, 1}}, 3}
 	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
 	return samples

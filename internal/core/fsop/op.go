@@ -81,6 +81,8 @@ const (
 	KindListMany
 	KindListLocks
 	KindSumUsage
+	KindSetDirQuota
+	KindListDirQuotas
 	KindEnd
 )
 

@@ -163,4 +163,8 @@ var operations = [KindEnd]operation{
 	KindListMany: from(RulesHistory, describe[ListMany, ListManyResult]("ListMany", changesNothing, nil,
 		func(a *ListMany) *OpError { return atMost(ListManyMax, EBADOP, "%d listings", len(a.Lists)) })),
 	KindSumUsage: from(RulesSpace, describe[SumUsage, SumUsageResult]("SumUsage", changesNothing, nil, nil)),
+	KindSetDirQuota: from(RulesDirQuotas, describe[SetDirQuota, SetDirQuotaResult]("SetDirQuota", changesRights, nil,
+		func(a *SetDirQuota) *OpError { return checkSigned("quotas", a.Order, dirQuotaOrderMax, a.Signature) })),
+	KindListDirQuotas: from(RulesDirQuotas, describe[ListDirQuotas, ListDirQuotasResult]("ListDirQuotas", changesNothing, nil,
+		func(a *ListDirQuotas) *OpError { return atMost(PathMax, ENAMETOOLONG, "path of %d bytes", len(a.Path)) })),
 }

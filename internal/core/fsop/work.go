@@ -18,7 +18,7 @@ var heavy = [KindEnd]Rules{
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
-	KindSumUsage: RulesSpace,
+	KindSumUsage: RulesSpace, KindListDirQuotas: RulesDirQuotas,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
