@@ -45,9 +45,13 @@ allowSuidAndDevices: false
 
 # Gives each claim a directory of its own. Needs csi-driver-nfs.
 storageClass:
-  enabled: true
+  enabled: true # the class without a size, whose volumes have no quota
   name: bfsd
   share: / # an existing directory, which will hold those of the claims
+  # One more class for each size, also without "enabled". With [10Gi], the class bfsd-10gi has its
+  # volumes in /volumes/10gi. An operator makes that directory and its quota: docs/kubernetes.md
+  sizes: []
+  sizesShare: /volumes
   reclaimPolicy: Retain # Delete removes the files with their claim
   mountPermissions: "" # the mode of a claim's directory, such as "0777"; default: see docs/kubernetes.md
 

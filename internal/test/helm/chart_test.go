@@ -24,7 +24,8 @@ const template = "helm template bfsd deploy/helm/bfsd -n bfsd --kube-version 1.2
 const everything = ` --set replica.count=7,replica.storageClassName=disks,replica.priorityClassName=high \
 	--set 'replica.nodeSelector.disk=ssd,replica.tolerations[0].operator=Exists,image.pullSecrets={registry}' \
 	--set gateway.nodes.a=100,gateway.nodes.b=101,volume.enabled=true,monitoring.labels.release=prometheus \
-	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770,gateway.kind=Deployment,allowSuidAndDevices=true`
+	--set replica.accessMode=ReadWriteOnce,storageClass.mountPermissions=0770,gateway.kind=Deployment,allowSuidAndDevices=true \
+	--set 'storageClass.sizes={500Mi,1Ti}'`
 
 func TestManifestsAreTheChartsOutput(t *testing.T) {
 	tier.Check(t)
@@ -95,6 +96,28 @@ func TestValuesKeepTheDeploymentAndSetuidPrograms(t *testing.T) {
 	}
 }
 
+func TestChartHasAClassForEachSize(t *testing.T) {
+	tier.Check(t)
+	d := newDesk(t, "helm")
+	field := regexp.MustCompile(`(?m)^  (?:name|share|mountPermissions): (.*)$`)
+	for values, want := range map[string]string{
+		"sizes={10Gi,1Ti}":                           "bfsd / bfsd-10gi /volumes/10gi 0777 bfsd-1ti /volumes/1ti 0777",
+		"sizes={10Gi},enabled=false":                 "bfsd-10gi /volumes/10gi 0777",
+		"sizes={10Gi},name=nfs,sizesShare=/":         "nfs / nfs-10gi /10gi 0777",
+		"sizes={10Gi},mountPermissions=0770":         "bfsd / 0770 bfsd-10gi /volumes/10gi 0770",
+		"sizes={10Gi},enabled=false,sizesShare=null": "bfsd-10gi /volumes/10gi 0777", // as with --reuse-values
+	} {
+		set := regexp.MustCompile(`\w+=`).ReplaceAllString(values, "storageClass.$0")
+		var got []string
+		for _, match := range field.FindAllStringSubmatch(d.run(template+"--show-only templates/storageclass.yaml --set '"+set+"'"), -1) {
+			got = append(got, strings.Trim(match[1], `"`))
+		}
+		if want = "bfsd-mount-options " + want; strings.Join(got, " ") != want {
+			t.Errorf("with %s the manifests have %q, want %q", values, got, want)
+		}
+	}
+}
+
 func TestChartRefusesWrongValues(t *testing.T) {
 	tier.Check(t)
 	d := newDesk(t, "helm")
@@ -104,6 +127,10 @@ func TestChartRefusesWrongValues(t *testing.T) {
 		"replica.storageClassName=bfsd":           "name a class of disks",
 		"replica.accessMode=ReadWriteMany":        "accessMode",
 		"storageClass.mountPermissions=rwx":       "mountPermissions",
+		"storageClass.sizes[0]=10GiB":             "sizes",
+		"storageClass.sizes[0]=0Gi":               "sizes",
+		"'storageClass.sizes={1Gi,1Gi}'":          "sizes",
+		"storageClass.sizesShare=volumes":         "sizesShare",
 		"gateway.node.a=100":                      "not allowed",
 		"gateway.nodes.a=100,gateway.nodes.b=100": "gives a and b the id 100",
 		"gateway.tlsNodes[0]=a":                   "gateway.nodes lacks",
@@ -112,6 +139,7 @@ func TestChartRefusesWrongValues(t *testing.T) {
 	} {
 		d.refuses(template+"--set "+values, reason)
 	}
+	d.refuses(template+"--set replica.storageClassName=bfsd-1gi,storageClass.sizes[0]=1Gi", "name a class of disks")
 }
 
 func TestChartAlertsOnAMissingPod(t *testing.T) {

@@ -8,6 +8,24 @@ vers=4,hard,port={{ .Values.gateway.nfsPort }}{{ if not .Values.allowSuidAndDevi
 {{- end }}
 
 {{/*
+The StorageClasses, as a mapping by name. "mode" is the mountPermissions of helm template.
+With --reuse-values, an earlier release's values have no sizesShare.
+*/}}
+{{- define "bfsd.classes" -}}
+{{- $class := .Values.storageClass }}
+{{- $classes := dict }}
+{{- if $class.enabled }}
+  {{- $_ := set $classes $class.name (dict "name" $class.name "share" $class.share "mode" "") }}
+{{- end }}
+{{- range $class.sizes }}
+  {{- $name := printf "%s-%s" $class.name (lower .) }}
+  {{- $share := printf "%s/%s" (default "/volumes" $class.sizesShare) (lower .) | clean }}
+  {{- $_ := set $classes $name (dict "name" $name "share" $share "mode" "0777") }}
+{{- end }}
+{{- toYaml $classes }}
+{{- end }}
+
+{{/*
 The defaults of two fields that Kubernetes refuses to change. An object that exists keeps its value.
 helm template cannot see what exists (lookup returns not even an empty list), so its output has the
 values of release 0.4.
@@ -28,12 +46,13 @@ With ReadWriteOnce, the lock in the data directory keeps a second process out.
 {{- $mode }}
 {{- end }}
 
+{{/* It takes one of bfsd.classes. */}}
 {{- define "bfsd.mountPermissions" -}}
-{{- $mode := "" }}
+{{- $mode := .mode }}
 {{- with lookup "storage.k8s.io/v1" "StorageClass" "" "" }}
   {{- $mode = "0777" }}
   {{- range .items }}
-    {{- if eq .metadata.name $.Values.storageClass.name }}
+    {{- if eq .metadata.name $.name }}
       {{- $mode = dig "parameters" "mountPermissions" "" . }}
     {{- end }}
   {{- end }}

@@ -1,4 +1,4 @@
-{{- if and .Values.storageClass.enabled (eq .Values.replica.storageClassName .Values.storageClass.name) }}
+{{- if has .Values.replica.storageClassName (include "bfsd.classes" . | fromYaml | keys) }}
 {{- fail "replica.storageClassName is the class that these replicas serve: name a class of disks" }}
 {{- end }}
 {{- $labels := include "bfsd.labels" "replica" }}
