@@ -80,7 +80,9 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 		}
 	case *fsop.DirQuotaOrder:
 		for _, q := range o.Dirs {
-			say(true, "quota set --dir %s", q.Path)
+			each := q.EachBytes|q.EachFiles != 0
+			say(!each || q.MaxBytes|q.MaxFiles != 0, "quota set --dir %s", q.Path)
+			say(each, "quota set --each %s", q.Path)
 		}
 	case *fsop.SnapshotOrder:
 		say(o.Create != "", "snapshot create %s", o.Create)

@@ -18,7 +18,7 @@ var heavy = [KindEnd]Rules{
 	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
-	KindSumUsage: RulesSpace, KindListDirQuotas: RulesDirQuotas,
+	KindSumUsage: RulesSpace, KindSetDirQuota: RulesDirQuotas, KindListDirQuotas: RulesDirQuotas,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
@@ -36,7 +36,8 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
-	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks, *SumUsage:
+	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks, *SumUsage,
+		*SetDirQuota, *ListDirQuotas:
 		return IOMax
 	}
 	return 0

@@ -1,0 +1,39 @@
+package fsop
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestNearlyFullBeginsAtNineTenthsOfAnyLimit(t *testing.T) {
+	for limit, first := range map[uint64]uint64{1: 1, 3: 3, 10: 9, 101: 91, 1 << 30: 966367642, Unlimited - 1: 16602069666338596453} {
+		if NearlyFull(first-1, limit) || !NearlyFull(first, limit) {
+			t.Errorf("a limit of %d is not nearly full from %d on", limit, first)
+		}
+	}
+	if NearlyFull(Unlimited, 0) {
+		t.Error("a directory without a limit is nearly full")
+	}
+}
+
+func TestTheLargestOrderOfQuotasFitsAndCountsAsWork(t *testing.T) {
+	order := DirQuotaOrder{Replaces: Unlimited}
+	for range DirQuotasOrderedMax {
+		order.Dirs = append(order.Dirs, DirQuota{strings.Repeat("/", PathMax), Unlimited, Unlimited, Unlimited, Unlimited})
+	}
+	for _, args := range []Args{&SetDirQuota{Order: AppendValue(nil, &order)}, &ListDirQuotas{Path: order.Dirs[0].Path}} {
+		op := &Op{Args: args}
+		if err := CheckOp(op); err != nil {
+			t.Fatal(err)
+		}
+		before, now := EncodedWork(EncodeOp(op), RulesDirQuotas-1), EncodedWork(EncodeOp(op), RulesDirQuotas)
+		if before != 0 || now != IOMax {
+			t.Errorf("%T counts as %d bytes, and by earlier rules as %d", args, now, before)
+		}
+	}
+	for _, args := range []Args{&SetDirQuota{Order: make([]byte, dirQuotaOrderMax+1)}, &ListDirQuotas{Path: order.Dirs[0].Path + "/"}} {
+		if CheckOp(&Op{Args: args}) == nil {
+			t.Errorf("%T has no bound", args)
+		}
+	}
+}
