@@ -40,6 +40,16 @@ func (t *Tables) SetQuota(a *fsop.SetQuota) *fsop.SetQuotaResult {
 	return &fsop.SetQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion()}
 }
 
+// SetDirQuota executes fsop.SetDirQuota.
+func (t *Tables) SetDirQuota(a *fsop.SetDirQuota) *fsop.SetDirQuotaResult {
+	var o fsop.DirQuotaOrder
+	refused, s := 0, t.Members.DecodeOrder(fsop.DirQuotaOrderDomain, a.Order, a.Signature, &o)
+	if s == fsop.OK {
+		refused, s = t.Files.OrderDirQuotas(&o)
+	}
+	return &fsop.SetDirQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion(), Refused: uint32(refused)}
+}
+
 // SetSnapshots executes fsop.SetSnapshots.
 func (t *Tables) SetSnapshots(a *fsop.SetSnapshots) *fsop.SetSnapshotsResult {
 	var o fsop.SnapshotOrder

@@ -18,6 +18,9 @@ import (
 // inode, and reads no contents.
 func Check(v inodes.View, report layout.Report) {
 	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]layout.Ownership{}, lengths: map[uint64]int{}}
+	if v.State.Accounts.On {
+		c.accounts = v.AuditAccounts(report)
+	}
 	c.inodes = make([]checked, 0, min(v.State.Inodes, c.Len()))
 	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, c.unread, c.pair)
 	c.closeInode()
@@ -33,6 +36,8 @@ func Check(v inodes.View, report layout.Report) {
 type checker struct {
 	inodes.View
 	report layout.Report
+
+	accounts *inodes.AccountAudit // nil unless the state has accounts
 
 	inodes  []checked // by number
 	removed uint64    // how many of them are
@@ -128,6 +133,9 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	c.lists(&n)
 	c.current = n
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
+	if c.accounts != nil {
+		c.accounts.Count(&n)
+	}
 	if n.Removed {
 		c.removed++
 		return
@@ -356,7 +364,7 @@ func (c *checker) totals() {
 	}
 }
 
-// quotas verifies how much belongs to each user and export.
+// quotas verifies how much belongs to each user and directory.
 func (c *checker) quotas() {
 	compare := func(what string, lo, hi tree.Key) {
 		c.Scan(lo, hi, func(k tree.Key, b []byte) bool {
@@ -369,7 +377,11 @@ func (c *checker) quotas() {
 		})
 	}
 	compare("user", layout.OwnerKey(0), layout.OwnerKey(fsop.EveryUser))
-	compare("exported directory", layout.ExportKey(0), layout.ExportKey(layout.InoMax))
+	if c.accounts != nil {
+		c.accounts.Finish()
+	} else {
+		compare("exported directory", layout.ExportKey(0), layout.ExportKey(layout.InoMax))
+	}
 	if len(c.owners) > 0 {
 		c.report("%d users or exports own files that are not counted", len(c.owners))
 	}

@@ -1,8 +1,9 @@
 // Package inodes stores files: records, names and pages, their old versions in snapshots, and how
-// much of them each user and export has. A change to a file concerns all three, so they are one
+// much of them each user and directory has. A change to a file concerns all three, so they are one
 // table.
 //
 // It owns the keys of inodes and layers, and those of the tags from layout.RemovedTag to QuotaTag.
+// It keeps the quotas of directories through package accounts.
 // It knows no front ends and no locks, and leaves it to package posix whether a change is allowed.
 // Packages restore, diff and fsck build on it; layout.RestorePart has the keys that it leaves out.
 //

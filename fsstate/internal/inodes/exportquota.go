@@ -3,11 +3,15 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/tree"
 )
 
+// This is how feature levels before RulesDirQuotas count for exports. From then on exportQuotas is
+// the zero value, and an export is one more directory with an account (dirquota.go).
+//
 // A quota of an export limits the bytes and files that belong to its directory, whoever owns them,
 // and df shows it as the size. Each inode has a pair that names the exported directory that it
 // counts for, and a new one inherits that from its directory. So a change walks no path.
@@ -23,11 +27,6 @@ type exportQuotas struct {
 }
 
 func (q *exportQuotas) counting() bool { return q.on && q.counted < layout.InoMax }
-
-var exportQuotasKey = tree.Key{Hi: layout.AccountTag}
-
-// accountKey is the key of the exported directory that an inode counts for.
-func accountKey(ino uint64) tree.Key { return tree.Key{Hi: layout.AccountTag, Lo: ino} }
 
 // Number reads a value that is one number.
 func (v View) Number(k tree.Key) (n uint64, ok bool) {
@@ -52,7 +51,7 @@ func (t *Table) addNumber(k tree.Key, more uint64) {
 }
 
 func (v View) loadExportQuotas() (q exportQuotas) {
-	q.counted, q.on = v.Number(exportQuotasKey)
+	q.counted, q.on = v.Number(layout.AccountsKey)
 	return q
 }
 
@@ -62,11 +61,11 @@ func (t *Table) recountExport(ino uint64, before, after *Inode) {
 		return
 	}
 	if before == nil {
-		dir, _ := t.View().Number(accountKey(after.Parent))
+		dir, _ := t.View().Number(layout.LabelKey(after.Parent))
 		t.account(after, dir)
 		return
 	}
-	dir, ok := t.View().Number(accountKey(ino))
+	dir, ok := t.View().Number(layout.LabelKey(ino))
 	if !ok {
 		return
 	}
@@ -75,7 +74,7 @@ func (t *Table) recountExport(ino uint64, before, after *Inode) {
 		o.Bytes += after.Used
 	} else {
 		o.Files--
-		t.tree.Delete(accountKey(ino))
+		t.tree.Delete(layout.LabelKey(ino))
 	}
 	t.putOwnership(layout.ExportKey(dir), o)
 }
@@ -83,17 +82,22 @@ func (t *Table) recountExport(ino uint64, before, after *Inode) {
 // account counts an inode for an exported directory; 0: for none.
 func (t *Table) account(n *Inode, dir uint64) {
 	if dir != 0 {
-		t.putNumber(accountKey(n.Ino), dir)
+		t.putNumber(layout.LabelKey(n.Ino), dir)
 		t.own(layout.ExportKey(dir), n)
 	}
 }
 
-// Reaccount counts a stored file for the export that it belongs to, after its names have changed.
+// Reaccount counts a stored file for the quotas that it belongs to, after its names have changed.
 func (t *Table) Reaccount(n *Inode) {
+	if t.State.Accounts.On {
+		f := accountFinder{table: t}
+		f.relabel(n)
+		return
+	}
 	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
 		return
 	}
-	was, _ := t.View().Number(accountKey(n.Ino))
+	was, _ := t.View().Number(layout.LabelKey(n.Ino))
 	if dir := t.View().countsLikeItsDirectories(n); dir != was {
 		t.recountExport(n.Ino, n, nil)
 		t.account(n, dir)
@@ -112,7 +116,7 @@ func (v View) countsLikeItsDirectories(n *Inode) (region uint64) {
 		if p == nil || dir > v.State.exportQuotas.counted {
 			return v.Remembering().countsFor(n)
 		}
-		if r, _ := v.Number(accountKey(dir)); p.Regions[r] != nil && (region == 0 || p.Regions[r][0] < p.Regions[region][0]) {
+		if r, _ := v.Number(layout.LabelKey(dir)); p.Regions[r] != nil && (region == 0 || p.Regions[r][0] < p.Regions[region][0]) {
 			region = r
 		}
 	}
@@ -128,7 +132,7 @@ func (t *Table) countExports(most int) {
 		v.known = known
 		t.account(n, v.countsFor(n))
 	})
-	t.putNumber(exportQuotasKey, q.counted)
+	t.putNumber(layout.AccountsKey, q.counted)
 }
 
 // namesCounted bounds the directories of a hard-linked file that countsFor looks at.
@@ -170,12 +174,12 @@ func (v View) ExportedDirs() (list []fsop.Export) {
 // ExportUse returns the quota and the use of each exported directory; nothing if there are no such
 // quotas.
 func (v View) ExportUse() (list []fsop.ExportUse) {
-	if !v.State.exportQuotas.on {
+	if !v.State.exportQuotas.on && !v.State.Accounts.Exports {
 		return nil
 	}
 	for _, e := range v.ExportedDirs() {
-		o := v.ownership(layout.ExportKey(e.Dir))
-		list = append(list, fsop.ExportUse{Quota: fsop.ExportQuota{Path: e.Path, MaxBytes: o.BytesMax, MaxFiles: o.FilesMax}, Bytes: o.Bytes, Files: o.Files})
+		a := v.accounts().Account(e.Dir)
+		list = append(list, fsop.ExportUse{Quota: fsop.ExportQuota{Path: e.Path, MaxBytes: a.Own.Bytes, MaxFiles: a.Own.Files}, Bytes: a.Bytes, Files: a.Files})
 	}
 	return list
 }
@@ -196,9 +200,13 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 	if dir == 0 {
 		return
 	}
+	if t.State.Rules >= fsop.RulesDirQuotas {
+		t.limitExportedDir(dir, accounts.Limits{Bytes: q.MaxBytes, Files: q.MaxFiles})
+		return
+	}
 	if !t.State.exportQuotas.on {
 		t.State.exportQuotas.on = true
-		t.putNumber(exportQuotasKey, 0)
+		t.putNumber(layout.AccountsKey, 0)
 	}
 	o := t.View().ownership(layout.ExportKey(dir))
 	o.BytesMax, o.FilesMax = q.MaxBytes, q.MaxFiles
@@ -208,7 +216,7 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 // restartExportQuotas forgets all counts, and puts those of some earlier quotas in force whose
 // paths are still exported.
 func (t *Table) restartExportQuotas(earlier []fsop.ExportUse) {
-	t.tree.DeleteRange(exportQuotasKey, tree.Key{Hi: layout.AccountTag, Lo: ^uint64(0)})
+	t.book.Close()
 	t.State.exportQuotas = exportQuotas{}
 	for _, e := range earlier {
 		if e.Quota.MaxBytes > 0 || e.Quota.MaxFiles > 0 {
@@ -217,21 +225,12 @@ func (t *Table) restartExportQuotas(earlier []fsop.ExportUse) {
 	}
 }
 
-// ExportOwnership returns how much the export that an inode counts for has and may have; the zero
+// exportOwnership returns how much the export that an inode counts for has and may have; the zero
 // value if no quota applies.
-func (v View) ExportOwnership(ino uint64) layout.Ownership {
+func (v View) exportOwnership(ino uint64) layout.Ownership {
 	if q := &v.State.exportQuotas; !q.on || q.counting() {
 		return layout.Ownership{}
 	}
-	dir, _ := v.Number(accountKey(ino))
+	dir, _ := v.Number(layout.LabelKey(ino))
 	return v.ownership(layout.ExportKey(dir))
-}
-
-// MayGrow checks whether the export of an inode may have so much more. The superuser is no
-// exception.
-func (t *Table) MayGrow(ino, bytes, files uint64) fsop.Status {
-	if o := t.View().ExportOwnership(ino); Exceeds(o.Bytes, bytes, o.BytesMax) || Exceeds(o.Files, files, o.FilesMax) {
-		return fsop.EDQUOT
-	}
-	return fsop.OK
 }

@@ -78,10 +78,10 @@ func (v View) loadQuotas() (q quotas) {
 	return q
 }
 
-// recount updates the owners and the export of an inode that is about to get a new record; nil: it
+// recount updates the owners and the directories of an inode that is about to get a new record; nil: it
 // goes.
 func (t *Table) recount(ino uint64, after *Inode) {
-	if !t.State.quotas.on && !t.State.exportQuotas.on {
+	if !t.State.quotas.on && !t.State.exportQuotas.on && !t.State.Accounts.On {
 		return
 	}
 	before := new(Inode)
@@ -94,6 +94,9 @@ func (t *Table) recount(ino uint64, after *Inode) {
 		return
 	}
 	t.recountExport(ino, before, after)
+	if t.State.Accounts.On {
+		t.recountAccounts(before, after)
+	}
 	if q := &t.State.quotas; !q.on || ino > q.counted {
 		return
 	}
@@ -127,7 +130,7 @@ func (v View) Tally(owners map[tree.Key]layout.Ownership, n *Inode) {
 	if q := v.State.quotas; q.on && n.Ino <= q.counted {
 		add(layout.OwnerKey(n.UID))
 	}
-	if dir, ok := v.Number(accountKey(n.Ino)); ok {
+	if dir, ok := v.Number(layout.LabelKey(n.Ino)); ok && !v.State.Accounts.On {
 		add(layout.ExportKey(dir))
 	}
 }
@@ -155,12 +158,20 @@ func (t *Table) countFiles(most int) {
 	if t.State.exportQuotas.counting() {
 		t.countExports(most)
 	}
+	if t.State.Accounts.Counting() {
+		t.countAccounts(most)
+	}
 }
 
 // eachInode calls visit for at most so many inodes after a number. It returns how far it has come:
 // InoMax if there are no more.
 func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
-	for places := new(Reach); most > 0 && !places.Spent(t.View()); most-- {
+	return t.eachInodeWithin(new(Reach), ino, most, visit)
+}
+
+// eachInodeWithin is eachInode for a visit that counts further places.
+func (t *Table) eachInodeWithin(places *Reach, ino uint64, most int, visit func(*Inode)) uint64 {
+	for ; most > 0 && !places.Spent(t.View()); most-- {
 		t.View().ReadAhead(ino+1, noLayer, false, func() []uint64 { return numbersFrom(ino + 1) })
 		next := t.View().FirstKeys(layout.InodeKey(ino+1), tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, 1)
 		if next == nil {

@@ -68,7 +68,7 @@ func (v View) quotaList() (list []fsop.UserQuota) {
 func (v View) GetQuota(a *fsop.GetQuota) *fsop.GetQuotaResult {
 	q := v.State.quotas
 	r := &fsop.GetQuotaResult{Version: q.version, On: q.on, Last: v.State.NextIno - 1, MaxBytes: q.bytes, MaxFiles: q.files}
-	r.Counted, r.Exports = r.Last, v.ExportUse()
+	r.Counted, r.Exports = v.accountsCounted(r.Last), v.ExportUse()
 	if q.on {
 		r.Counted = min(r.Counted, q.counted)
 	}
@@ -95,11 +95,12 @@ type QuotaLimits struct {
 	version uint64
 	users   []fsop.UserQuota
 	exports []fsop.ExportUse
+	dirs    []dirTerms
 }
 
 // QuotaLimits returns the quotas in force.
 func (v View) QuotaLimits() QuotaLimits {
-	return QuotaLimits{v.State.quotas.version, v.quotaList(), v.ExportUse()}
+	return QuotaLimits{v.State.quotas.version, v.quotaList(), v.ExportUse(), v.orderedQuotas()}
 }
 
 // AdoptQuotas puts another state's quotas in force. The table must have none, and its export policy
@@ -109,5 +110,6 @@ func (t *Table) AdoptQuotas(r QuotaLimits) {
 		t.limitUsers(quotas{version: r.version}, r.users)
 	}
 	t.restartExportQuotas(r.exports)
+	t.adoptDirQuotas(r.dirs)
 	t.countFiles(CountedByOrder)
 }

@@ -142,12 +142,16 @@ func (v View) Policy() fsop.Policy {
 	return v.State.Policy.Policy
 }
 
-// UsePolicy puts a policy in force, which package export has stored. The quotas of exports are
-// counted anew if other directories are exported.
+// UsePolicy puts a policy in force, which package export has stored. Files are counted anew for
+// quotas if other directories are exported.
 func (t *Table) UsePolicy(u *Policy) {
 	dirs, limited := t.View().ExportedDirs(), t.View().ExportUse()
 	t.State.Policy = u
-	if limited != nil && !slices.EqualFunc(dirs, t.View().ExportedDirs(), func(a, b fsop.Export) bool { return a.Dir == b.Dir }) {
+	switch {
+	case slices.EqualFunc(dirs, t.View().ExportedDirs(), func(a, b fsop.Export) bool { return a.Dir == b.Dir }):
+	case t.State.Accounts.On:
+		t.followExports(dirs)
+	case limited != nil:
 		t.restartExportQuotas(limited)
 	}
 	t.effects.Invalidate()

@@ -11,7 +11,7 @@ import (
 // Many programs save a file by truncating it and writing it anew. On a full file system the
 // truncation may make nothing available: a snapshot holds the pages, or removals have pushed the
 // use beyond the limit. So the state lists the latest such truncations, and lets these files grow
-// back beyond the limit. The same goes for an owner or an export that is above its quota, each with
+// back beyond the limit. The same goes for an owner or a directory that is above its quota, each with
 // a list of its own. There a file can only bring the use back to what it was.
 //
 // A list is one pair, oldest first. An entry may outlive its file, whose number is never reused.
@@ -36,7 +36,7 @@ type truncation struct {
 	held   uint64 // what snapshots have taken over, in bytes
 	margin uint64 // how far beyond the limit the use may grow, in bytes; in a quota's list, the use before
 
-	account uint64 // in a quota's list, in the place of held: see accountIn
+	account uint64 // in a quota's list, in the place of held: the owner, or the quota's directory
 }
 
 func (c *truncation) fields(key tree.Key) []*uint64 {
@@ -44,15 +44,6 @@ func (c *truncation) fields(key tree.Key) []*uint64 {
 		return []*uint64{&c.ino, &c.at, &c.used, &c.held, &c.margin}
 	}
 	return []*uint64{&c.ino, &c.at, &c.used, &c.account, &c.margin}
-}
-
-// accountIn returns whose quota a list concerns for a file: its owner, or its export's directory.
-func (v View) accountIn(key tree.Key, n *Inode) uint64 {
-	if key == layout.OwnerTruncationsKey {
-		return uint64(n.UID)
-	}
-	dir, _ := v.Number(accountKey(n.Ino))
-	return dir
 }
 
 // formerUse returns the highest use of an account before any of the listed truncations, or 0. It
@@ -66,8 +57,9 @@ func formerUse(list []truncation, account uint64) (use uint64) {
 	return use
 }
 
-// truncations returns the entries that have not expired, and the index of a file's, or -1.
-func (v View) truncations(key tree.Key, ino uint64) (list []truncation, index int) {
+// truncations returns the entries that have not expired, and the index of a file's, or -1. A file
+// has an entry for each of its directories' quotas, so the account matters in that list.
+func (v View) truncations(key tree.Key, ino, account uint64) (list []truncation, index int) {
 	b, _ := v.Get(key)
 	for record := range slices.Chunk(b, truncationLen) {
 		var c truncation
@@ -75,7 +67,9 @@ func (v View) truncations(key tree.Key, ino uint64) (list []truncation, index in
 			list = append(list, c)
 		}
 	}
-	return list, slices.IndexFunc(list, func(c truncation) bool { return c.ino == ino })
+	return list, slices.IndexFunc(list, func(c truncation) bool {
+		return c.ino == ino && (c.account == account || key != layout.ExportTruncationsKey)
+	})
 }
 
 // noteTruncation lists a file that might not grow back otherwise. It gets the file's charge and
@@ -94,32 +88,34 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 	t.listTruncation(layout.TruncationsKey, c)
 }
 
-// noteTruncationAboveQuotas lists a file whose owner or export is above its quota, or may
+// noteTruncationAboveQuotas lists a file whose owner or directory is above its quota, or may
 // return there. It gets the file's charge before the truncation, which the quotas still count.
 func (t *Table) noteTruncationAboveQuotas(n *Inode, charge uint64) {
 	if t.State.Rules < fsop.RulesReplace || n.Removed || charge == n.Used {
 		return
 	}
-	note := func(key tree.Key, o layout.Ownership) {
+	note := func(key tree.Key, account uint64, o layout.Ownership) {
 		if o.BytesMax == 0 {
 			return
 		}
-		list, i := t.View().truncations(key, n.Ino)
+		list, i := t.View().truncations(key, n.Ino, account)
 		if i >= 0 && o.Bytes <= o.BytesMax && list[i].margin > o.BytesMax {
 			return // or a file that is rewritten every minute would keep the former use for ever
 		}
-		account := t.View().accountIn(key, n)
 		if max(o.Bytes, formerUse(list, account)) > o.BytesMax {
 			t.listTruncation(key, truncation{ino: n.Ino, at: uint64(t.State.Last), used: charge, margin: o.Bytes, account: account})
 		}
 	}
-	note(layout.OwnerTruncationsKey, t.View().userQuota(n.UID))
-	note(layout.ExportTruncationsKey, t.View().ExportOwnership(n.Ino))
+	note(layout.OwnerTruncationsKey, uint64(n.UID), t.View().userQuota(n.UID))
+	var buf QuotaList
+	for _, q := range t.View().QuotasAbove(n, &buf) {
+		note(layout.ExportTruncationsKey, q.Dir, q.Ownership)
+	}
 }
 
 // listTruncation appends an entry to a list, and merges the file's earlier one into it.
 func (t *Table) listTruncation(key tree.Key, c truncation) {
-	list, i := t.View().truncations(key, c.ino)
+	list, i := t.View().truncations(key, c.ino, c.account)
 	if i >= 0 {
 		if t.State.Rules >= fsop.RulesReplace { // or the file could borrow the margins of others
 			c.held = max(c.held, list[i].held)
@@ -168,12 +164,12 @@ func (s *State) heldMargin(c *truncation, use uint64) uint64 {
 
 // exceedsQuota reports whether so many more bytes of a file exceed a quota, unless they only
 // bring the file and the use back to what that quota's list says.
-func (v View) exceedsQuota(key tree.Key, o layout.Ownership, n *Inode, bytes uint64) bool {
+func (v View) exceedsQuota(key tree.Key, account uint64, o layout.Ownership, n *Inode, bytes uint64) bool {
 	if !Exceeds(o.Bytes, bytes, o.BytesMax) {
 		return false
 	}
-	list, i := v.truncations(key, n.Ino)
-	return i < 0 || n.Used+bytes > list[i].used || o.Bytes+bytes > formerUse(list, v.accountIn(key, n))
+	list, i := v.truncations(key, n.Ino, account)
+	return i < 0 || n.Used+bytes > list[i].used || o.Bytes+bytes > formerUse(list, account)
 }
 
 // mayRegrow reports whether a file may take so many bytes back although they do not fit. kept is
@@ -183,7 +179,7 @@ func (v View) mayRegrow(n *Inode, bytes, kept uint64) bool {
 	if bytes == 0 || !s.FitsLive(bytes) || s.disksHaveShrunk() {
 		return false
 	}
-	list, i := v.truncations(layout.TruncationsKey, n.Ino)
+	list, i := v.truncations(layout.TruncationsKey, n.Ino, 0)
 	if i < 0 || n.Used+bytes > list[i].used {
 		return false
 	}

@@ -71,18 +71,18 @@ func (v View) sharedBytes(n *Inode) (bytes, layer uint64) {
 }
 
 // mayGrowRemoved is mayStore for a removed file. It grows only while it fits into the free space,
-// and while all renewed files of its owner and of its export fit into what their quotas leave.
+// and while all renewed files of its owner and of its directories fit into what their quotas leave.
 func (t *Table) mayGrowRemoved(c *fsop.Cred, n *Inode, bytes, kept uint64) fsop.Status {
 	r := t.View().removal(n)
 	if !t.State.Fits(r.Frees() + layout.PagesOf(bytes)*fsop.PageSize + kept) {
 		return fsop.ENOSPC
 	}
+	ofDirectories := t.mayGrowOpen(n, &r, bytes)
 	if r.Place&layout.QueueRenewed == 0 {
 		bytes += r.Used
 	}
 	ofOwner, _ := t.View().Number(r.SumKeys()[0])
-	ofExport, _ := t.View().Number(r.SumKeys()[1])
-	return cmp.Or(t.MayGrow(r.Export, ofExport+bytes, 0), t.MayOwn(c, n.UID, ofOwner+bytes, 0))
+	return cmp.Or(ofDirectories, t.MayOwn(c, n.UID, ofOwner+bytes, 0))
 }
 
 func (s *State) tickIsDue(last fsop.Time) bool {

@@ -50,6 +50,7 @@ func (t *Table) enqueue(n *Inode, r layout.Removal) {
 	t.State.Removed.Bytes += r.Frees()
 	t.hold(r.Layer, 0, r.Held)
 	t.addToSums(&r, r.Used)
+	t.countRemoved(n, &r)
 	n.Extra = r.Place
 	t.putRecord(n)
 	t.putNumbers(layout.RemovalKey(r.Place), r.Fields()...)
@@ -64,6 +65,7 @@ func (t *Table) dequeue(n *Inode) layout.Removal {
 	t.State.Removed.Bytes -= r.Frees()
 	t.hold(r.Layer, r.Held, 0)
 	t.addToSums(&r, -r.Used)
+	t.uncountRemoved(&r)
 	return r
 }
 

@@ -3,6 +3,7 @@ package inodes
 import (
 	"crypto/sha256"
 
+	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/tree"
@@ -16,6 +17,7 @@ type State struct {
 	Snapshots    *snapshots
 	quotas       quotas
 	exportQuotas exportQuotas
+	Accounts     accounts.Head
 	Removed      layout.RemovedFiles
 }
 
@@ -23,6 +25,7 @@ type State struct {
 func (s *State) Load(r tree.Reader) (err error) {
 	v := View{Reader: r, State: s}
 	s.quotas, s.exportQuotas = v.loadQuotas(), v.loadExportQuotas()
+	s.Accounts = v.accounts().Head()
 	layout.GetNumbers(v.Reader, layout.RemovedKey, s.Removed.Fields()...)
 	s.Snapshots, s.Held, err = v.loadSnapshots()
 	return err
@@ -37,6 +40,7 @@ func (s *State) Load(r tree.Reader) (err error) {
 type Table struct {
 	State        *State
 	tree         *tree.Tree
+	book         accounts.Book
 	effects      *layout.Effects
 	onErase      func(ino uint64, kept bool)
 	arrival      *fsop.Arrival // of the current operation, if it came with one
@@ -51,7 +55,7 @@ type Table struct {
 // NewTable returns the table in a tree. It calls onErase before an inode goes, and with kept
 // when a file loses its last name but stays.
 func NewTable(t *tree.Tree, s *State, e *layout.Effects, onErase func(ino uint64, kept bool)) *Table {
-	return &Table{State: s, tree: t, effects: e, onErase: onErase}
+	return &Table{State: s, tree: t, book: accounts.NewBook(layout.AccountsPart(t), &s.Accounts), effects: e, onErase: onErase}
 }
 
 // View reads the live files. It is valid until the next change.
@@ -180,6 +184,7 @@ func (t *Table) erasePairs(n *Inode) {
 	t.tree.Delete(layout.InodeKey(n.Ino))
 	if n.Removed {
 		t.dequeue(n)
+		t.unlabelRemoved(n.Ino)
 		t.putRemovedFiles()
 	} else {
 		t.uncount(n)

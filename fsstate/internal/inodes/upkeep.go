@@ -7,7 +7,7 @@ func (v View) HasChores(now fsop.Time) bool {
 	s := v.State
 	deleted, _ := s.Snapshots.Merging()
 	_, _, sweeps := v.nextSweep()
-	return deleted != nil || sweeps || s.quotas.counting() || s.exportQuotas.counting() ||
+	return deleted != nil || sweeps || s.quotas.counting() || s.exportQuotas.counting() || s.Accounts.Counting() ||
 		s.tickIsDue(s.LastAt(now)) || v.expired() != nil || v.inTheWay() != nil
 }
 

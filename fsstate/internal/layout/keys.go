@@ -25,7 +25,7 @@ import (
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
 //	7<<61 | …           …                                        the history of changes (see package history)
 //	1<<64 - 8           …                                        the queues of removed files (see inodes/removed.go)
-//	1<<64 - 7           …                                        the quotas of exports (see inodes/exportquota.go)
+//	1<<64 - 7           …                                        the quotas of exports and other directories (see package accounts)
 //	1<<64 - 6           …                                        the list of snapshots, their schedule and upkeep (see inodes/snapshots.go)
 //	1<<64 - 5           user                                     how much the user owns and may own (see inodes/quota.go)
 //	1<<64 - 5           1<<32                                    what other users may own, and how far files are counted

@@ -13,7 +13,7 @@ type Ownership struct {
 var QuotasKey = tree.Key{Hi: QuotaTag, Lo: 1 << 32}
 
 // The keys of the truncated files that may grow back: beyond the file system's limit, beyond their
-// owner's quota, and beyond their export's.
+// owner's quota, and beyond those of their directories.
 var (
 	TruncationsKey       = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 1}
 	OwnerTruncationsKey  = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 2}
@@ -26,7 +26,13 @@ var VacatedKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 4}
 // OwnerKey is the key of a user's ownership.
 func OwnerKey(uid uint32) tree.Key { return tree.Key{Hi: QuotaTag, Lo: uint64(uid)} }
 
-// ExportKey is the key of an exported directory's ownership.
+// AccountsKey is the key of what all quotas of exports and other directories have in common.
+var AccountsKey = tree.Key{Hi: AccountTag}
+
+// LabelKey is the key of the directory whose quota an inode counts for.
+func LabelKey(ino uint64) tree.Key { return tree.Key{Hi: AccountTag, Lo: ino} }
+
+// ExportKey is the key of an exported directory's ownership, and of any directory's account.
 func ExportKey(dir uint64) tree.Key { return tree.Key{Hi: AccountTag, Lo: 1<<63 | dir} }
 
 // Fields returns the stored numbers, in order.

@@ -48,6 +48,9 @@ func RestorePart(t *tree.Tree) Part {
 	return Part{t, Range{"restore", SnapshotTag, SnapshotTag}, [][2]uint64{{1<<62 | 1, 1<<62 | 3}, {13 << 60, 14<<60 | fsop.InoLast}}}
 }
 
+// AccountsPart returns the keys of package accounts. Before feature level 9, inodes changes them.
+func AccountsPart(t *tree.Tree) Part { return Part{t, Range{"accounts", AccountTag, AccountTag}, nil} }
+
 func (p *Part) mustOwn(lo, hi tree.Key) {
 	within := p.only == nil || slices.ContainsFunc(p.only, func(r [2]uint64) bool { return r[0] <= lo.Lo && hi.Lo <= r[1] })
 	if lo.Hi < p.keys.First || hi.Hi > p.keys.Last || !within {

@@ -4,15 +4,19 @@ import (
 	"cmp"
 
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 )
 
-// mayMake checks whether a new inode may have its owner and export, and its name a place in a
+// mayMake checks whether a new inode may have its owner and directory, and its name a place in a
 // directory.
 func mayMake(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name, bytes uint64) fsop.Status {
-	if s := t.MayGrow(dir.Ino, name+bytes, 1); s != fsop.OK {
+	if s := t.MayGrow(dir, name+bytes, 1); s != fsop.OK {
 		return s
+	}
+	if n.Type == fsop.TypeDirectory {
+		if s := t.MayHaveSubdirectory(dir); s != fsop.OK {
+			return s
+		}
 	}
 	if n.UID == dir.UID {
 		return t.MayOwn(c, n.UID, name+bytes, 1)
@@ -22,7 +26,7 @@ func mayMake(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name, bytes ui
 
 // mayLink checks the quotas for another name of an inode.
 func mayLink(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, name uint64) fsop.Status {
-	if s := t.MayGrow(dir.Ino, name, 0); s != fsop.OK {
+	if s := cmp.Or(t.MayLink(n, dir), t.MayGrow(dir, name, 0)); s != fsop.OK {
 		return s
 	}
 	if n.UID == dir.UID { // no other quota bounds the number of such names
@@ -56,7 +60,7 @@ func mayName(t *inodes.Table, c *fsop.Cred, dir, n *inodes.Inode, more uint64) f
 	return fsop.OK
 }
 
-// withinQuota returns the size and the free part of a file system as an export with a quota sees
+// withinQuota returns the size and the free part of a file system as a directory with a quota sees
 // them.
 func withinQuota(total, free, used, most uint64) (size, left uint64) {
 	if most == 0 {
@@ -74,20 +78,35 @@ func ifTighter(total, free, used, most uint64) (size, left uint64) {
 	return withinQuota(total, free, used, most)
 }
 
+// allowance is a use and its limit; 0 is none.
+type allowance struct{ used, most uint64 }
+
+func (a *allowance) left() uint64 { return a.most - min(a.used, a.most) }
+
+// tighten replaces an allowance by one that leaves less.
+func (a *allowance) tighten(other allowance) {
+	if other.most != 0 && (a.most == 0 || other.left() < a.left()) {
+		*a = other
+	}
+}
+
 // StatFS answers fsop.StatFS with the limit that the caller would meet first.
 func StatFS(v inodes.View, c *fsop.Cred, a *fsop.StatFS) *fsop.StatFSResult {
 	var n inodes.Inode
 	if s := v.Load(a.Object, &n); s != fsop.OK {
 		return &fsop.StatFSResult{Head: fsop.Head{Status: s}}
 	}
-	r, o := &fsop.StatFSResult{Attr: n.Attr()}, v.ExportOwnership(n.Ino)
-	if n.Removed {
-		o = v.ExportOwnership(layout.RemovalAt(v.Reader, n.Extra).Export)
+	var buf inodes.QuotaList
+	var bytes, files allowance
+	for _, q := range v.QuotasAbove(&n, &buf) {
+		bytes.tighten(allowance{q.Bytes, q.BytesMax})
+		files.tighten(allowance{q.Files, q.FilesMax})
 	}
-	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), o.Bytes, o.BytesMax)
-	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), o.Files, o.FilesMax)
+	r := &fsop.StatFSResult{Attr: n.Attr()}
+	r.TotalBytes, r.FreeBytes = withinQuota(v.State.Total(), v.State.Available(), bytes.used, bytes.most)
+	r.TotalFiles, r.FreeFiles = withinQuota(v.State.InodesMax, v.State.InodesMax-min(v.State.Inodes, v.State.InodesMax), files.used, files.most)
 	if v.State.Rules >= fsop.RulesXattrs {
-		o = v.QuotaOf(c, c.UID)
+		o := v.QuotaOf(c, c.UID)
 		r.TotalBytes, r.FreeBytes = ifTighter(r.TotalBytes, r.FreeBytes, o.Bytes, o.BytesMax)
 		r.TotalFiles, r.FreeFiles = ifTighter(r.TotalFiles, r.FreeFiles, o.Files, o.FilesMax)
 	}

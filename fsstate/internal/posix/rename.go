@@ -96,6 +96,9 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 			return fsop.EMLINK
 		}
 	}
+	if s := m.mayChangeQuotas(t); s != fsop.OK {
+		return s
+	}
 	if !m.roomForVersions(t) {
 		return fsop.ENOSPC
 	}
@@ -106,6 +109,18 @@ func mayRename(t *inodes.Table, c *fsop.Cred, a *fsop.Rename, m *move) fsop.Stat
 		return fsop.OK
 	}
 	return m.mayAddName(t, c)
+}
+
+// mayChangeQuotas checks the quotas of directories that the source would enter.
+func (m *move) mayChangeQuotas(t *inodes.Table) fsop.Status {
+	if m.to == &m.from {
+		return fsop.OK
+	}
+	change := inodes.Move{Source: &m.src.n, From: &m.from, To: m.to, Name: m.dst.name, Refills: m.refills}
+	if m.replaces {
+		change.Replaced = &m.dst.n
+	}
+	return t.MayMove(&change)
 }
 
 // hides reports whether the rename is how a client removes or replaces an open file.
@@ -145,7 +160,7 @@ func (m *move) mayAddName(t *inodes.Table, c *fsop.Cred) fsop.Status {
 	if m.refills {
 		return fsop.OK
 	}
-	return cmp.Or(t.MayGrow(m.to.Ino, grows, 0), mayEnter(t, c, m.to, more))
+	return cmp.Or(t.MayGrow(m.to, grows, 0), mayEnter(t, c, m.to, more))
 }
 
 func (m *move) mayReplace(c *fsop.Cred, isDir bool) fsop.Status {
@@ -209,6 +224,9 @@ func performMove(t *inodes.Table, m *move, now fsop.Time) {
 	t.AddName(src, m.to.Ino)
 	src.Ctime = now
 	t.Put(src)
+	if t.State.Accounts.On && m.to != &m.from && !isDir && src.Nlink == 1 {
+		t.Reaccount(src)
+	}
 	t.TouchDir(&m.from, now)
 	if m.to != &m.from {
 		t.TouchDir(m.to, now)

@@ -1,0 +1,176 @@
+package accounts
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
+)
+
+// Use is what inodes add to an account.
+type Use struct {
+	Bytes, Files uint64 // of live inodes
+	Removed      uint64 // the number of removed files that are still kept
+	Open         uint64 // the bytes of those among them that are in use
+}
+
+// Plus adds modulo 2^64.
+func (u Use) Plus(o Use) Use {
+	return Use{u.Bytes + o.Bytes, u.Files + o.Files, u.Removed + o.Removed, u.Open + o.Open}
+}
+
+// Negated returns what undoes adding u.
+func (u Use) Negated() Use { return Use{-u.Bytes, -u.Files, -u.Removed, -u.Open} }
+
+// Limits bound an account. 0 means that a limit is not set.
+type Limits struct{ Bytes, Files uint64 }
+
+// IsSet reports whether one of the limits is set.
+func (l Limits) IsSet() bool { return l != Limits{} }
+
+// Terms is what may be counted for an account, and why.
+type Terms struct {
+	Own     Limits // set for this directory
+	Each    Limits // set for each of its subdirectories
+	Default Limits // a copy of its parent's Each
+	Lasting bool   // Own does not end with the directory's export
+	Gone    bool   // the directory has been removed; the limits still bound its open files
+}
+
+// Account is the record of a directory. It is stored while a label or a quota needs it. The zero
+// value stands for a missing one.
+type Account struct {
+	Use
+	Terms
+	Above uint64 // the account whose sums include these; 0: none
+}
+
+// IsOrdered reports whether an operator has set limits for this very directory.
+func (t *Terms) IsOrdered() bool { return !t.Gone && (t.Own.IsSet() || t.Each.IsSet()) }
+
+// HasQuota reports whether the directory exists, and has limits of any kind.
+func (t *Terms) HasQuota() bool { return t.IsOrdered() || (!t.Gone && t.Default.IsSet()) }
+
+// InForce returns the limits that apply; 0 means none.
+func (t *Terms) InForce() Limits {
+	return Limits{
+		Bytes: cmp.Or(t.Own.Bytes, t.Default.Bytes) % fsop.Unlimited,
+		Files: cmp.Or(t.Own.Files, t.Default.Files) % fsop.Unlimited,
+	}
+}
+
+// tally returns what the account adds to Head.Quotas and Head.NearlyFull.
+func (a *Account) tally() (quotas, nearlyFull uint64) {
+	if !a.HasQuota() {
+		return 0, 0
+	}
+	most := a.InForce()
+	return 1, bit(fsop.NearlyFull(a.Bytes, most.Bytes) || fsop.NearlyFull(a.Files, most.Files))
+}
+
+func bit(set bool) uint64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
+// A record is big-endian numbers. The first four are the layout.Ownership that exports had before
+// level 9, which is a valid record.
+const (
+	shortRecordLen = 4 * 8
+	recordLen      = 12 * 8
+)
+
+func (a *Account) encode(buf *[recordLen]byte) []byte {
+	numbers := [recordLen / 8]uint64{
+		a.Bytes, a.Files, a.Own.Bytes, a.Own.Files, a.Above, a.Removed, a.Open,
+		a.Each.Bytes, a.Each.Files, a.Default.Bytes, a.Default.Files, bit(a.Lasting) | bit(a.Gone)<<1,
+	}
+	for i, n := range numbers {
+		binary.BigEndian.PutUint64(buf[8*i:], n)
+	}
+	return buf[:]
+}
+
+func decode(b []byte) (a Account, ok bool) {
+	if len(b) != shortRecordLen && len(b) != recordLen {
+		return a, false
+	}
+	var n [recordLen / 8]uint64
+	for i := range len(b) / 8 {
+		n[i] = binary.BigEndian.Uint64(b[8*i:])
+	}
+	a.Use, a.Above = Use{Bytes: n[0], Files: n[1], Removed: n[5], Open: n[6]}, n[4]
+	a.Terms = Terms{Own: Limits{n[2], n[3]}, Each: Limits{n[7], n[8]}, Default: Limits{n[9], n[10]}, Lasting: n[11]&1 != 0, Gone: n[11]&2 != 0}
+	return a, true
+}
+
+// Head is the part of the state about all accounts. It has a pair while On is set, and is the zero
+// value otherwise.
+type Head struct {
+	On         bool
+	Exports    bool   // each exported directory is an account, even without limits
+	Counted    uint64 // labels and chains are right up to this inode number; layout.InoMax: all
+	Quotas     uint64 // the accounts for which HasQuota holds
+	NearlyFull uint64 // those among them that are fsop.NearlyFull
+}
+
+// Counting reports whether some labels may be out of date.
+func (h *Head) Counting() bool { return h.On && h.Counted < layout.InoMax }
+
+// View reads accounts.
+type View struct{ tree.Reader }
+
+// Head reads the head. That of a feature level before 9 has another length, and counts as missing.
+func (v View) Head() (h Head) {
+	var exports uint64
+	h.On = layout.GetNumbers(v.Reader, layout.AccountsKey, &h.Counted, &exports, &h.Quotas, &h.NearlyFull)
+	h.Exports = exports != 0
+	return h
+}
+
+// Label returns the account that an inode is counted for, or 0.
+func (v View) Label(ino uint64) uint64 {
+	b, _ := v.Get(layout.LabelKey(ino))
+	if len(b) != 8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+// Account reads a directory's record.
+func (v View) Account(dir uint64) Account {
+	b, _ := v.Get(layout.ExportKey(dir))
+	a, _ := decode(b)
+	return a
+}
+
+// chainMax ends a loop of accounts, which only a damaged state has.
+const chainMax = 1 << 12
+
+// Chain yields an account and those above it; nothing for 0.
+func (v View) Chain(dir uint64) iter.Seq2[uint64, Account] {
+	return func(yield func(uint64, Account) bool) {
+		for at, steps := dir, 0; at != 0 && steps < chainMax; steps++ {
+			a := v.Account(at)
+			if !yield(at, a) {
+				return
+			}
+			at = a.Above
+		}
+	}
+}
+
+// From yields the stored accounts from a number on, in order.
+func (v View) From(dir uint64) iter.Seq2[uint64, Account] {
+	return func(yield func(uint64, Account) bool) {
+		v.Scan(layout.ExportKey(min(dir, layout.InoMax)), layout.ExportKey(layout.InoMax), func(k tree.Key, b []byte) bool {
+			a, _ := decode(b)
+			return yield(k.Lo&layout.InoMax, a)
+		})
+	}
+}

@@ -1,0 +1,138 @@
+package accounts
+
+import (
+	"encoding/binary"
+
+	"bfsd/fsstate/internal/layout"
+)
+
+// Book changes accounts. It checks no limit. Every method but Open needs a head that is On.
+type Book struct {
+	keys   layout.Part
+	head   *Head
+	buffer [recordLen]byte // a local one would escape to the heap
+}
+
+// NewBook returns the book in a part of a tree, whose head is in memory.
+func NewBook(keys layout.Part, head *Head) Book { return Book{keys: keys, head: head} }
+
+func (b *Book) view() View { return View{b.keys.Reader()} }
+
+// Open begins to keep accounts, unless the book does so already. Stored records and labels, which
+// an earlier feature level has left, must be right up to an inode number.
+func (b *Book) Open(counted uint64) {
+	if b.head.On {
+		return
+	}
+	*b.head = Head{On: true, Counted: counted}
+	for _, a := range b.view().From(0) {
+		quotas, nearlyFull := a.tally()
+		b.head.Quotas += quotas
+		b.head.NearlyFull += nearlyFull
+	}
+	b.putHead()
+}
+
+// CloseIfEmpty stops keeping accounts if there are none, so that changes cost nothing more.
+func (b *Book) CloseIfEmpty() {
+	if !b.head.Exports && b.view().Count(layout.ExportKey(0), layout.ExportKey(layout.InoMax)) == 0 {
+		b.Close()
+	}
+}
+
+// Close ends all quotas, and forgets all sums and labels.
+func (b *Book) Close() {
+	b.keys.DeleteRange(layout.AccountsKey, layout.ExportKey(layout.InoMax))
+	*b.head = Head{}
+}
+
+// SetCounted records up to which inode number the labels are right.
+func (b *Book) SetCounted(ino uint64) {
+	b.head.Counted = ino
+	b.putHead()
+}
+
+// SetExports records whether each exported directory is an account, and begins the count anew.
+func (b *Book) SetExports(on bool) {
+	b.head.Exports = on
+	b.SetCounted(0)
+}
+
+func (b *Book) putHead() {
+	h, exports := *b.head, bit(b.head.Exports)
+	b.keys.Put(layout.AccountsKey, layout.AppendNumbers(b.buffer[:0], &h.Counted, &exports, &h.Quotas, &h.NearlyFull))
+}
+
+// put replaces a record, and keeps the head's tallies.
+func (b *Book) put(dir uint64, before, after *Account) {
+	if *before == *after {
+		return
+	}
+	if *after == (Account{}) {
+		b.keys.Delete(layout.ExportKey(dir))
+	} else {
+		b.keys.Put(layout.ExportKey(dir), after.encode(&b.buffer))
+	}
+	quotasBefore, fullBefore := before.tally()
+	quotas, full := after.tally()
+	if quotas != quotasBefore || full != fullBefore {
+		b.head.Quotas += quotas - quotasBefore
+		b.head.NearlyFull += full - fullBefore
+		b.putHead()
+	}
+}
+
+// SetTerms replaces an account's terms.
+func (b *Book) SetTerms(dir uint64, terms Terms) {
+	before := b.view().Account(dir)
+	after := before
+	after.Terms = terms
+	b.put(dir, &before, &after)
+}
+
+// Add adds to the sums of an account and of those above it; nothing for 0. An account without a
+// quota goes with its last label.
+func (b *Book) Add(dir uint64, more Use) {
+	for steps := 0; dir != 0 && more != (Use{}) && steps < chainMax; steps++ {
+		before := b.view().Account(dir)
+		after := before
+		after.Use = after.Plus(more)
+		if after.Use == (Use{}) && !after.HasQuota() {
+			after = Account{}
+		}
+		b.put(dir, &before, &after)
+		dir = before.Above
+	}
+}
+
+// Relabel moves an inode with its use to an account; 0: to none.
+func (b *Book) Relabel(ino, dir uint64, use Use) {
+	was := b.view().Label(ino)
+	if was == dir {
+		return
+	}
+	b.move(was, dir, use)
+	if dir == 0 {
+		b.keys.Delete(layout.LabelKey(ino))
+		return
+	}
+	b.keys.Put(layout.LabelKey(ino), binary.BigEndian.AppendUint64(b.buffer[:0], dir))
+}
+
+// Relink moves an account with its sums below another, whose chain must not contain it.
+func (b *Book) Relink(dir, above uint64) {
+	before := b.view().Account(dir)
+	if before.Above == above {
+		return
+	}
+	after := before
+	after.Above = above
+	b.put(dir, &before, &after)
+	b.move(before.Above, above, before.Use)
+}
+
+// move adds before it subtracts, so that an account in both chains is never empty.
+func (b *Book) move(from, to uint64, use Use) {
+	b.Add(to, use)
+	b.Add(from, use.Negated())
+}
