@@ -235,6 +235,15 @@ groups:
           summary: "the export {{ $labels.export }} has used more than 90% of its quota"
           description: "Past its quota users get 'Disk quota exceeded'. bfsd quota show prints what is used, bfsd du in which directories, and bfsd quota set --export raises the limit."
 
+      - alert: BfsdDirectoriesNearQuota
+        # The highest number that more than f replicas reach, each counted once.
+        expr: min(topk(scalar(bfsd:tolerated{instance=""} or vector(0)) + 1, max by (instance) (bfsd_quota_directories_nearly_full{job="bfsd-replica"} > 0))) and count(count by (instance) (bfsd_quota_directories_nearly_full{job="bfsd-replica"} > 0)) > scalar(bfsd:tolerated{instance=""})
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "directories that have used 90% of their quota or more: {{ $value }}"
+          description: "Past a quota users get 'Disk quota exceeded'. bfsd quota show --dir / lists the fullest first, and bfsd quota set --dir raises a limit."
+
       - alert: BfsdSnapshotOverdue
         # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
         expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar(bfsd:tolerated{instance=""})

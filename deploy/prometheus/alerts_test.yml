@@ -238,6 +238,43 @@ tests:
         eval_time: 30m
         exp_samples: []
 
+  - name: directories are near their quotas, although one replica exaggerates and one lags
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="a"}', values: '3x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="b"}', values: '3x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="c"}', values: '0x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="d"}', values: '999x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="d",again="1"}', values: '999x60'}
+    alert_rule_test:
+      - alertname: BfsdDirectoriesNearQuota
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: "directories that have used 90% of their quota or more: 3"
+              description: "Past a quota users get 'Disk quota exceeded'. bfsd quota show --dir / lists the fullest first, and bfsd quota set --dir raises a limit."
+
+  - name: one replica alone says that directories are nearly full, in two series
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="a"}', values: '0x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="b"}', values: '0x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="d"}', values: '9x60'}
+      - {series: 'bfsd_quota_directories_nearly_full{job="bfsd-replica",instance="d",again="1"}', values: '9x60'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS)'
+        eval_time: 30m
+        exp_samples: []
+
   - name: a disk of the advised size is never full, but a smaller one is
     interval: 1m
     input_series:

@@ -16,6 +16,8 @@ type FileUse struct {
 	Files    uint64 `json:"files"` // including directories and links
 	FilesMax uint64 `json:"files_max"`
 
+	NearlyFullDirs uint64 `json:"nearly_full_dirs,omitempty"` // directories that have used 90 % of a quota or more
+
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom
 
@@ -95,7 +97,18 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	median := *said[len(said)/2]
 	median.Snapshots, median.Surplus = agreedSnapshots(said, f), agreedSurplus(said, f)
+	median.NearlyFullDirs = agreedNearlyFullDirs(said, f)
 	return &median
+}
+
+// agreedNearlyFullDirs returns the highest number that more than f reports reach. The median by
+// bytes may be a faulty replica's report.
+func agreedNearlyFullDirs(said []*FileUse, f int) uint64 {
+	if len(said) <= f {
+		return 0
+	}
+	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(b.NearlyFullDirs, a.NearlyFullDirs) })
+	return said[f].NearlyFullDirs
 }
 
 // agreedSurplus returns the surplus in which more than f reports name the same snapshots, with the median of their bytes; nil if there is none.

@@ -36,3 +36,18 @@ func TestALiarDoesNotNameTheSurplus(t *testing.T) {
 		t.Errorf("the surplus is %+v", MedianUse(said, 1).Surplus)
 	}
 }
+
+func TestNoSingleReplicaDecidesHowManyDirectoriesAreNearlyFull(t *testing.T) {
+	for _, c := range []struct {
+		said []uint64 // by rising bytes
+		want uint64
+	}{{[]uint64{0, 0, 999, 0}, 0}, {[]uint64{3, 3, 0, 3}, 3}, {[]uint64{3, 999, 3}, 3}, {[]uint64{999}, 0}} {
+		var said []*FileUse
+		for i, n := range c.said {
+			said = append(said, &FileUse{Bytes: uint64(i), NearlyFullDirs: n})
+		}
+		if got := MedianUse(said, 1).NearlyFullDirs; got != c.want {
+			t.Errorf("reports of %v make %d, want %d", c.said, got, c.want)
+		}
+	}
+}

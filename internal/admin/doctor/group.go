@@ -240,6 +240,9 @@ func (x *examination) states(s Report) {
 	if files := s.files(); files != nil && files.Full() {
 		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
 	}
+	if full := s.nearlyFullDirs(); full != "" {
+		x.find(Warning, "quotas", nearlyFullDirsAdvice+terminal.Quote(x.Config), "%s", full)
+	}
 	if open := s.open(); len(open) > 0 {
 		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), verdict.OpenDoor)
 	}

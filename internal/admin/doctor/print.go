@@ -148,6 +148,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if files := s.files(); files != nil && files.Full() {
 		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))
 	}
+	if full := s.nearlyFullDirs(); full != "" {
+		fmt.Fprintf(w, "\n%s\n  %s\n", full, nearlyFullDirsAdvice+terminal.Quote(path))
+	}
 	if small := s.smallDisks(); small != "" {
 		fmt.Fprintf(w, "\n%s\n  %s\n", small, smallDisksAdvice)
 	}
