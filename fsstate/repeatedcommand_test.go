@@ -37,6 +37,8 @@ func TestNoSignedCommandExecutesTwice(t *testing.T) {
 	once(&SetPolicy{Order: order, Signature: sign(PolicyOrderDomain, order)})
 	order = EncodeQuotaOrder(&QuotaOrder{Users: []UserQuota{{UID: 1, MaxBytes: 1 << 16}}})
 	once(&SetQuota{Order: order, Signature: sign(QuotaOrderDomain, order)})
+	order = fsop.AppendValue(nil, &fsop.DirQuotaOrder{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}})
+	once(&fsop.SetDirQuota{Order: order, Signature: sign(fsop.DirQuotaOrderDomain, order)})
 	order = EncodeSnapshotOrder(&SnapshotOrder{Replaces: fs.state.SnapshotsVersion(), Create: "first"})
 	once(&SetSnapshots{Order: order, Signature: sign(SnapshotOrderDomain, order)})
 	order = fsop.AppendValue(nil, &fsop.HistoryOrder{Settings: fsop.HistorySettings{Days: 1}})

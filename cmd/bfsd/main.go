@@ -52,7 +52,7 @@ type cli struct {
 	ExportPolicy exportPolicyCmd `cmd:"" group:"limit" help:"Show or change the exported directories and their access rules."`
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
 	Machine      machineCmd      `cmd:"" group:"limit" help:"Admit or revoke a machine that mounts with TLS and has no gateway."`
-	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and exports may hold."`
+	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and directories may hold."`
 	LogPolicy    logPolicyCmd    `cmd:"" group:"limit" help:"Show or change whether the cluster records changes, and for how long."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 

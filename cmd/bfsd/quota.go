@@ -19,17 +19,19 @@ import (
 )
 
 type quotaCmd struct {
-	Show quotaShowCmd `cmd:"" aliases:"list" help:"Print how much each user and export has and may have."`
-	Set  quotaSetCmd  `cmd:"" help:"Limit how much a user may own, or an export may hold."`
+	Show quotaShowCmd `cmd:"" aliases:"list" help:"Print how much each user, export and directory has and may have."`
+	Set  quotaSetCmd  `cmd:"" help:"Limit how much a user may own, or an export or directory may hold."`
 	Off  quotaOffCmd  `cmd:"" help:"End all quotas, and the counting of files."`
 }
 
 func (quotaCmd) Help() string {
-	return `A quota limits the files that a user owns, whoever writes them: their bytes, their number, or both. Beyond it, programs get the error "Disk quota exceeded". Root may exceed quotas, unless the export squashes it. The quota of an exported directory limits all files in it, also those of root, and df shows it as the size.
+	return `A quota limits the files that a user owns, whoever writes them: their bytes, their number, or both. Beyond it, programs get the error "Disk quota exceeded". Root may exceed quotas, unless the export squashes it. The quota of an export or any other directory limits all files in it, also those of root, and df shows it as the size. Quotas of directories nest, and snapshots count for none.
 
   bfsd quota set --default --bytes 20GiB --files 500000
   bfsd quota set --user 1001 --bytes 100GiB
   bfsd quota set --export /home --bytes 500GiB
+  bfsd quota set --dir /projects/x --bytes 50GiB
+  bfsd quota set --each /volumes --bytes 10GiB
   bfsd quota show
 
 Each change is an ordered operation signed with an operator's key, and takes effect on all replicas at once.`
@@ -37,18 +39,34 @@ Each change is an ordered operation signed with an operator's key, and takes eff
 
 type quotaShowCmd struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Print one JSON object instead of tables."`
+	Dir  string `placeholder:"PATH" nonempty:"" help:"List only this directory and those below it, the fullest first."`
+	JSON bool   `name:"json" help:"Print one JSON object instead of tables."`
+}
+
+func (c quotaShowCmd) checkFlags() error {
+	_, err := quotaPath(c.Dir)
+	return err
 }
 
 func (c quotaShowCmd) operate(p *process, o *operator.Operator) error {
+	if c.Dir != "" {
+		return c.showDir(p, o)
+	}
 	now, err := o.Quotas()
 	if err != nil {
 		return err
 	}
-	if c.JSON {
-		return p.printJSON(describeQuotas(now))
+	dirs, countingDirs, err := dirsBesideExports(o, now.Exports)
+	if err != nil {
+		return err
 	}
-	if !now.On && len(now.Exports) == 0 {
+	if c.JSON {
+		report := describeQuotas(now)
+		report.Directories = dirs
+		report.Counting = report.Counting || countingDirs
+		return p.printJSON(report)
+	}
+	if !now.On && len(now.Exports)+len(dirs) == 0 {
 		fmt.Fprintln(p.stdout, "there are no quotas, so nobody's files are counted; bfsd quota set makes one")
 		return nil
 	}
@@ -60,18 +78,23 @@ func (c quotaShowCmd) operate(p *process, o *operator.Operator) error {
 	if err := printExportQuotas(p, now.Exports); err != nil {
 		return err
 	}
-	if now.Counted < now.Last {
+	switch {
+	case countingDirs && len(dirs) > 0:
+		fmt.Fprintln(p.stderr, stillCounting)
+	case now.Counted < now.Last:
 		fmt.Fprintln(p.stderr, "the files that exist are still being counted: new quotas apply after that")
 	}
-	return nil
+	return printDirQuotas(p, dirs)
 }
 
-// quotaReport is the output of bfsd quota show --json. Its lists are never nil.
+// quotaReport is the output of bfsd quota show --json. Its lists are never null.
 type quotaReport struct {
 	Counting bool          `json:"counting"` // the sums are too small yet
 	Default  quotaLimits   `json:"default"`
 	Users    []userQuota   `json:"users"`
 	Exports  []exportQuota `json:"exports"`
+
+	Directories []dirQuota `json:"directories,omitempty"`
 }
 
 // quotaLimits are limits that apply; 0: none.
@@ -158,11 +181,13 @@ func quotaText(most uint64, text func(uint64) string) string {
 
 type quotaSetCmd struct {
 	operatorFlags
-	User    string `xor:"whose" placeholder:"USER" help:"The user: a number, or a name on this machine."`
-	Default bool   `xor:"whose" help:"All users without a quota of their own, except the superuser."`
-	Export  string `xor:"whose" placeholder:"PATH" help:"An exported directory, as bfsd export-policy show prints it."`
-	Bytes   string `placeholder:"SIZE" nonempty:"" help:"Bytes that the user or export may have, such as 20GiB; none: no limit; default: as users without a quota of their own."`
-	Files   string `placeholder:"N" nonempty:"" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
+	User    string   `xor:"whose" placeholder:"USER" help:"The user: a number, or a name on this machine."`
+	Default bool     `xor:"whose" help:"All users without a quota of their own, except the superuser."`
+	Export  string   `xor:"whose" placeholder:"PATH" help:"An exported directory, as bfsd export-policy show prints it."`
+	Dir     []string `xor:"whose" sep:"none" placeholder:"PATH" nonempty:"" help:"Any directory, from the file system's root; may be repeated."`
+	Each    []string `xor:"whose" sep:"none" placeholder:"PATH" nonempty:"" help:"Each subdirectory of this one, existing or future, unless --dir has given it a limit of its own; may be repeated."`
+	Bytes   string   `placeholder:"SIZE" nonempty:"" help:"Bytes that the user or directory may have, such as 20GiB; none: no limit; default: the limit of --default, or of the parent's --each."`
+	Files   string   `placeholder:"N" nonempty:"" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
 }
 
 func (c quotaSetCmd) Run(p *process) error {
@@ -172,6 +197,9 @@ func (c quotaSetCmd) Run(p *process) error {
 	}
 	if err := cmp.Or(err, c.change(new(fsstate.UserQuota))); err != nil { // before anything is ordered
 		return exit.With(exit.Usage, err)
+	}
+	if c.namesDirs() {
+		return c.setDirs(p)
 	}
 	o, err := c.open(p)
 	if err != nil {
@@ -199,8 +227,14 @@ func (c quotaSetCmd) Run(p *process) error {
 
 // change sets the limits that were given.
 func (c quotaSetCmd) change(q *fsstate.UserQuota) error {
-	return errors.Join(changeLimit(&q.MaxBytes, "--bytes", c.Bytes, parse.Size), changeLimit(&q.MaxFiles, "--files", c.Files, count[uint64](64)))
+	return c.changeLimits(&q.MaxBytes, &q.MaxFiles)
 }
+
+func (c quotaSetCmd) changeLimits(bytes, files *uint64) error {
+	return errors.Join(changeLimit(bytes, "--bytes", c.Bytes, parse.Size), changeLimit(files, "--files", c.Files, count[uint64](64)))
+}
+
+func (c quotaSetCmd) namesDirs() bool { return len(c.Dir)+len(c.Each) > 0 }
 
 // changeExport is change for an export, which has no default.
 func (c quotaSetCmd) changeExport(q *fsstate.ExportQuota) error {
@@ -212,11 +246,11 @@ func (c quotaSetCmd) changeExport(q *fsstate.ExportQuota) error {
 
 // uid returns the user's number.
 func (c quotaSetCmd) uid() (uint32, error) {
-	if c.Default || c.Export != "" {
+	if c.Default || c.Export != "" || c.namesDirs() {
 		return fsstate.EveryUser, nil
 	}
 	if c.User == "" {
-		return 0, errors.New("whose quota? Give --user USER, --default or --export PATH")
+		return 0, errors.New("whose quota? Give --user USER, --default, --export PATH, --dir PATH or --each PATH")
 	}
 	return userNumber(c.User)
 }

@@ -164,9 +164,7 @@ func (o *Operator) order(file string, policy *fsstate.PolicyOrder) (version uint
 	}
 	switch r.Status {
 	case fsstate.OK:
-		for _, warning := range lifted {
-			o.options.Tell(warning)
-		}
+		o.warnOfLifted(lifted)
 		return r.Version, nil
 	case fsstate.ENOTSYNC:
 		return 0, fmt.Errorf("%s replaces version %d of the export policy, but version %d is in force; check it with bfsd export-policy show, then put its version into the file", file, policy.Replaces, r.Version)

@@ -19,7 +19,7 @@ type Pruned struct {
 // exported only for machines.
 func (o *Operator) prune(policy []fsstate.Export, made []string) ([]fsstate.Export, Pruned, error) {
 	var result Pruned
-	_, limited, err := o.exportQuotas()
+	limited, err := o.exportQuotas()
 	if err != nil {
 		return nil, result, err
 	}

@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
-	"bfsd/internal/base/terminal"
-	"bfsd/internal/cluster/exports"
 )
 
 // Quotas returns the quotas in force, and how much each user owns.
@@ -36,12 +34,16 @@ func quotaOf(r *fsstate.GetQuotaResult, uid uint32) fsstate.UserQuota {
 func (o *Operator) quotas(from uint32) (*fsstate.GetQuotaResult, error) {
 	r, err := invoke[*fsstate.GetQuotaResult](o, &fsstate.GetQuota{From: from})
 	if err == nil && (r.Status == fsstate.EPERM || r.Status == fsstate.EACCES) {
-		return nil, fmt.Errorf("the replicas tell quotas to operators only: %v is none", o.keys.Self())
+		return nil, o.seesNoQuotas()
 	}
 	if err == nil && r.Status != fsstate.OK {
 		return nil, errors.New("not all replicas run release 0.3 yet, which has quotas: upgrade the others first; bfsd status shows their versions")
 	}
 	return r, err
+}
+
+func (o *Operator) seesNoQuotas() error {
+	return fmt.Errorf("the replicas tell quotas to operators only: %v is none", o.keys.Self())
 }
 
 // SetQuota changes the quota of a user, and waits until all files are counted, so that it applies.
@@ -63,34 +65,17 @@ func (o *Operator) SetExportQuota(path string, change func(*fsstate.ExportQuota)
 	})
 }
 
-// exportQuotas returns the exported directories, and which have a quota. Both are empty if none has.
-func (o *Operator) exportQuotas() (dirs []fsstate.Export, limited map[string]bool, err error) {
+// exportQuotas returns which exported directories have a quota.
+func (o *Operator) exportQuotas() (limited map[string]bool, err error) {
 	r, err := invoke[*fsstate.GetQuotaResult](o, &fsstate.GetQuota{From: fsstate.EveryUser})
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	limited = map[string]bool{}
 	for _, e := range r.Exports { // none at a feature level without quotas
-		dirs = append(dirs, fsstate.Export{Path: e.Quota.Path})
 		limited[e.Quota.Path] = e.Quota.MaxBytes > 0 || e.Quota.MaxFiles > 0
 	}
-	return dirs, limited, nil
-}
-
-// liftedQuotas has a warning for each directory that a new policy takes out of a quota.
-func (o *Operator) liftedQuotas(next []fsstate.Export) (warnings []string, err error) {
-	now, limited, err := o.exportQuotas()
-	for _, dir := range exports.Paths(slices.Concat(now, next)) {
-		switch above := exports.Above(now, dir); {
-		case !limited[above] || exports.Above(next, dir) == above:
-		case above == dir:
-			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s has ended with its export", terminal.Quote(dir)))
-		default:
-			warnings = append(warnings, fmt.Sprintf("WARNING: the quota of %s no longer limits anybody in %[2]s. To give that export its own: bfsd quota set --export %[2]s --bytes SIZE",
-				terminal.Quote(above), terminal.Quote(dir)))
-		}
-	}
-	return warnings, err
+	return limited, nil
 }
 
 // awaitCount helps the replicas to count the files that exist, until that is done.
@@ -138,7 +123,7 @@ func (o *Operator) orderQuotas(uid uint32, fill func(*fsstate.GetQuotaResult, *f
 		case r.Status == fsstate.EPERM:
 			return o.notAnOperator()
 		case r.Status == fsstate.ENOENT:
-			return fmt.Errorf("%s is not exported, and only exported directories have quotas: bfsd export-policy show lists them", order.Exports[0].Path)
+			return fmt.Errorf("%s is not exported: bfsd export-policy show lists the exports, and --dir limits any other directory", order.Exports[0].Path)
 		case r.Status != fsstate.OK:
 			return fmt.Errorf("the replicas refused the quotas with status %d", r.Status)
 		case order.Off:

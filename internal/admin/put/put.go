@@ -162,7 +162,7 @@ func (r *run) outcome() error {
 
 const (
 	resizeAdvice = "bfsd resize enlarges the file system"
-	quotaAdvice  = "bfsd quota show prints the limits of exports"
+	quotaAdvice  = "bfsd quota show prints the limits of exports and directories"
 )
 
 // finish records the outcome for one name.

@@ -94,6 +94,8 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		{s.setting(true, 1<<20, 7), "boss log-policy --on --size 1048576 --days 7"},
 		{&fsop.CommandSnapshots{Command: order(&fsop.SnapshotCommand{Replaces: 1, Keep: "s"}), Signature: signature}, "boss snapshot keep s"},
 		{&fsop.SetQuota{Order: order(&fsop.QuotaOrder{Users: []fsop.UserQuota{{UID: 5, MaxFiles: 1}}}), Signature: signature}, "boss quota set --user 5"},
+		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --dir /"},
+		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", EachFiles: 9}}}), Signature: signature}, "boss quota set --each /"},
 		{&fsop.SetKey{Order: order(&fsop.KeyOrder{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
 		{&fsop.SetSettings{Order: order(&fsop.SettingsOrder{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
 		{&fsop.VoteSettings{Configuration: fsop.Configuration{Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},

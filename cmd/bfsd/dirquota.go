@@ -1,0 +1,218 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"text/tabwriter"
+
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/core/fsop"
+)
+
+// dirQuota is a directory in the output of bfsd quota show --json.
+type dirQuota struct {
+	Path       string `json:"path"`                  // "" if it is too long
+	PathBase64 []byte `json:"path_base64,omitempty"` // as in changeJSON
+	Inode      uint64 `json:"inode"`
+	Bytes      uint64 `json:"bytes"`
+	Files      uint64 `json:"files"`
+	quotaLimits
+	BytesByDefault bool        `json:"bytes_by_default"` // BytesMax is the parent's limit for each subdirectory
+	FilesByDefault bool        `json:"files_by_default"`
+	Each           quotaLimits `json:"each"`
+}
+
+// dirQuotaReport is the output of bfsd quota show --dir --json. Its list is never nil.
+type dirQuotaReport struct {
+	Counting    bool       `json:"counting"` // the sums may be too small yet
+	Directories []dirQuota `json:"directories"`
+}
+
+// describeDirQuotas returns the fullest first.
+func describeDirQuotas(dirs []fsop.DirUse) []dirQuota {
+	list := make([]dirQuota, len(dirs))
+	for i, d := range dirs {
+		q := d.Quota
+		list[i] = dirQuota{
+			Path: q.Path, PathBase64: unlessText(q.Path), Inode: d.Ino, Bytes: d.Bytes, Files: d.Files,
+			quotaLimits:    quotaLimits{d.MaxBytes, d.MaxFiles},
+			BytesByDefault: q.MaxBytes == 0 && d.MaxBytes != 0,
+			FilesByDefault: q.MaxFiles == 0 && d.MaxFiles != 0,
+			Each:           quotaLimits{q.EachBytes, q.EachFiles},
+		}
+	}
+	slices.SortFunc(list, func(a, b dirQuota) int {
+		return cmp.Or(cmp.Compare(b.percent(), a.percent()), cmp.Compare(a.Path, b.Path), cmp.Compare(a.Inode, b.Inode))
+	})
+	return list
+}
+
+// percent returns how much of the nearer limit is used; -1 if there is no limit.
+func (d dirQuota) percent() float64 {
+	of := func(used, most uint64) float64 {
+		if most == 0 {
+			return -1
+		}
+		return 100 * float64(used) / float64(most)
+	}
+	return max(of(d.Bytes, d.BytesMax), of(d.Files, d.FilesMax))
+}
+
+func (d dirQuota) name() string {
+	if d.Path == "" {
+		return fmt.Sprintf("…inode-%d", d.Inode)
+	}
+	return shownPath(d.Path)
+}
+
+func (l quotaLimits) texts() (bytes, files string) {
+	return quotaText(cmp.Or(l.BytesMax, fsop.Unlimited), terminal.Size), quotaText(cmp.Or(l.FilesMax, fsop.Unlimited), countText)
+}
+
+// printDirQuotas prints what some directories hold and may hold, and then their limits for each
+// subdirectory. Paths come last, so that a long one widens no column.
+func printDirQuotas(p *process, list []dirQuota) error {
+	out := bufio.NewWriter(p.stdout)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for i, d := range list {
+		if i == 0 {
+			fmt.Fprintln(w, "used\tbytes\tat most\tfiles\tat most\tdirectory")
+		}
+		used := "-"
+		if d.percent() >= 0 {
+			used = fmt.Sprintf("%d %%", uint64(d.percent()))
+		}
+		bytesMax, filesMax := d.texts()
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", used, terminal.Size(d.Bytes), bytesMax, d.Files, filesMax, d.name())
+	}
+	header := "\nbytes at most\tfiles at most\teach subdirectory of\n"
+	for _, d := range list {
+		if d.Each != (quotaLimits{}) {
+			bytesMax, filesMax := d.Each.texts()
+			fmt.Fprintf(w, "%s%s\t%s\t%s\n", header, bytesMax, filesMax, d.name())
+			header = ""
+		}
+	}
+	return errors.Join(w.Flush(), out.Flush())
+}
+
+const stillCounting = "the files that exist are still being counted: sums of directories may be too small, and their limits apply to what is counted"
+
+// showDir prints the quotas of a directory and of those below it.
+func (c quotaShowCmd) showDir(p *process, o *operator.Operator) error {
+	top, _ := quotaPath(c.Dir) // checkFlags has passed it
+	now, err := o.DirQuotas(top)
+	if err != nil {
+		return err
+	}
+	report := dirQuotaReport{now.Counted < now.Last, describeDirQuotas(now.Dirs)}
+	if c.JSON {
+		return p.printJSON(report)
+	}
+	if report.Counting {
+		fmt.Fprintln(p.stderr, stillCounting)
+	}
+	if len(report.Directories) == 0 {
+		fmt.Fprintf(p.stdout, "neither %s nor a directory below it has a quota; bfsd quota show also lists those above it\n", shownPath(top))
+	}
+	return printDirQuotas(p, report.Directories)
+}
+
+// dirsBesideExports returns the quotas of directories, except those that the table of exports shows
+// in full. It is empty at a feature level without such quotas.
+func dirsBesideExports(o *operator.Operator, exports []fsop.ExportUse) (list []dirQuota, counting bool, err error) {
+	now, err := o.DirQuotas("/")
+	if errors.Is(err, operator.ErrNoDirQuotas) {
+		return nil, false, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	dirs := slices.DeleteFunc(now.Dirs, func(d fsop.DirUse) bool {
+		shown := fsop.ExportQuota{Path: d.Quota.Path, MaxBytes: d.MaxBytes, MaxFiles: d.MaxFiles}
+		hasEach := d.Quota.EachBytes != 0 || d.Quota.EachFiles != 0
+		return !hasEach && slices.ContainsFunc(exports, func(e fsop.ExportUse) bool { return e.Quota == shown })
+	})
+	return describeDirQuotas(dirs), now.Counted < now.Last, nil
+}
+
+// quotaPath checks and cleans the path of a directory.
+func quotaPath(text string) (string, error) {
+	if len(text) > fsop.PathMax {
+		return "", fmt.Errorf("the path %.100q is too long: it may have %d bytes", text, fsop.PathMax)
+	}
+	return clusterPath(text)
+}
+
+// dirs returns the paths of --dir or --each.
+func (c quotaSetCmd) dirs() ([]string, error) {
+	var dirs []string
+	for _, text := range slices.Concat(c.Dir, c.Each) {
+		dir, err := quotaPath(text)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	if len(dirs) > fsop.DirQuotasOrderedMax {
+		return nil, fmt.Errorf("one command takes at most %d directories; --each PATH limits all subdirectories of one", fsop.DirQuotasOrderedMax)
+	}
+	return dirs, nil
+}
+
+// changeDir is change for a directory, or for each of its subdirectories.
+func (c quotaSetCmd) changeDir(q *fsop.DirQuota) error {
+	if len(c.Each) > 0 {
+		return c.changeLimits(&q.EachBytes, &q.EachFiles)
+	}
+	return c.changeLimits(&q.MaxBytes, &q.MaxFiles)
+}
+
+// setDirs executes --dir or --each.
+func (c quotaSetCmd) setDirs(p *process) error {
+	dirs, err := c.dirs()
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
+	o, err := c.open(p)
+	if err != nil {
+		return err
+	}
+	defer o.Close()
+	set, finish := p.progress("counting the files that exist")
+	err = o.SetDirQuotas(dirs, c.changeDir, set)
+	finish()
+	if err != nil {
+		return err
+	}
+	return reportDirs(p, o, dirs)
+}
+
+// reportDirs prints the quotas that a command has left to some directories.
+func reportDirs(p *process, o *operator.Operator, dirs []string) error {
+	var found []fsop.DirUse
+	for _, dir := range dirs {
+		now, err := o.DirQuota(dir)
+		if err != nil {
+			return fmt.Errorf("the quota is set, but cannot be shown: %w", err)
+		}
+		if len(now.Dirs) == 0 {
+			fmt.Fprintf(p.stdout, "%s has no quota of its own\n", shownPath(dir))
+		}
+		found = append(found, now.Dirs...)
+	}
+	list := describeDirQuotas(found)
+	for _, d := range list {
+		if d.percent() > 100 {
+			p.tell("WARNING: " + d.name() + " holds more than its quota: its files stay, but users can add nothing")
+		}
+	}
+	return printDirQuotas(p, list)
+}

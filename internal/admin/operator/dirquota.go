@@ -1,0 +1,184 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"bfsd/fsstate"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/core/fsop"
+)
+
+// ErrNoDirQuotas reports a cluster whose feature level has no quotas of directories.
+var ErrNoDirQuotas = errors.New("not all replicas run release 0.10 yet, which has quotas of directories: " +
+	"upgrade the others first; bfsd status shows their versions")
+
+// DirQuotas returns the quotas of a directory and of those below it. top must be a clean, absolute
+// path. Each page is read at its own moment, so the sums may not add up while users write.
+func (o *Operator) DirQuotas(top string) (*fsop.ListDirQuotasResult, error) {
+	all, err := o.DirQuota(top)
+	if err != nil {
+		return nil, err
+	}
+	all.Dirs = nil
+	for from := uint64(0); ; {
+		page, err := o.listDirQuotas(&fsop.ListDirQuotas{From: from})
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range page.Dirs {
+			if top == "/" || strings.HasPrefix(d.Quota.Path+"/", top+"/") {
+				all.Dirs = append(all.Dirs, d)
+			}
+		}
+		if page.Next == 0 {
+			return all, nil
+		}
+		from = page.Next
+	}
+}
+
+// DirQuota returns the quota of one directory. The result lists none if it has none.
+func (o *Operator) DirQuota(dir string) (*fsop.ListDirQuotasResult, error) {
+	return o.listDirQuotas(&fsop.ListDirQuotas{Path: dir})
+}
+
+func (o *Operator) listDirQuotas(args *fsop.ListDirQuotas) (*fsop.ListDirQuotasResult, error) {
+	r, err := invoke[*fsop.ListDirQuotasResult](o, args)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Status == fsop.EPERM, r.Status == fsop.EACCES:
+		return nil, o.seesNoQuotas()
+	case r.Status != fsop.OK:
+		return nil, dirQuotaError(r.Status, args.Path)
+	}
+	return r, nil
+}
+
+// dirQuotaError explains a status of fsop.SetDirQuotaResult that is about one directory.
+func dirQuotaError(s fsop.Status, dir string) error {
+	name := terminal.Quote(dir)
+	switch s {
+	case fsop.EBADOP:
+		return ErrNoDirQuotas
+	case fsop.ENOENT:
+		return fmt.Errorf("%s: no such directory. Paths begin at the file system's root, not at a mount, and bfsd du lists the first level", name)
+	case fsop.ENOTDIR:
+		return fmt.Errorf("%s is no directory, or its path has a file or a symbolic link: give the directory's real path", name)
+	case fsop.EROFS:
+		return fmt.Errorf("%s is in a snapshot, and snapshots count for no quota: give a live directory", name)
+	case fsop.ENAMETOOLONG:
+		return fmt.Errorf("the path %.100q is too long: it may have %d bytes, and each name %d", dir, fsop.PathMax, fsop.NameMax)
+	case fsop.ENOSPC:
+		return fmt.Errorf("%s: at most %d directories can have a quota; end some that bfsd quota show lists", name, fsop.DirQuotasMax)
+	case fsop.EMLINK:
+		return fmt.Errorf("%s: quotas nest at most %d deep; end one above or below it, which bfsd quota show lists", name, fsop.DirQuotaDepthMax)
+	default:
+		return fmt.Errorf("%s: the replicas refused the quota with status %d", name, s)
+	}
+}
+
+// SetDirQuotas changes the quotas of some directories at once, and waits until their files are
+// counted. It reports how far that has come, in inode numbers. Repeating it begins no other count.
+func (o *Operator) SetDirQuotas(dirs []string, change func(*fsop.DirQuota) error, progress func(done, total uint64)) error {
+	if err := o.orderDirQuotas(dirs, change); err != nil {
+		return err
+	}
+	if err := o.awaitDirCount(progress); err != nil {
+		return fmt.Errorf("the quota is set, and the replicas go on counting the files; the same command waits for that again: %w", err)
+	}
+	return nil
+}
+
+// orderDirQuotas begins again if somebody else changes quotas meanwhile.
+func (o *Operator) orderDirQuotas(dirs []string, change func(*fsop.DirQuota) error) error {
+	for {
+		order, err := o.planDirQuotas(dirs, change)
+		if err != nil {
+			return err
+		}
+		encoded := fsop.AppendValue(nil, order)
+		r, err := invoke[*fsop.SetDirQuotaResult](o, &fsop.SetDirQuota{Order: encoded, Signature: o.sign(fsop.DirQuotaOrderDomain, encoded)})
+		switch {
+		case err != nil:
+			return err
+		case r.Status == fsop.OK:
+			return nil
+		case r.Status == fsop.EPERM:
+			return o.notAnOperator()
+		case r.Status != fsop.ENOTSYNC:
+			return dirQuotaError(r.Status, dirs[min(int(r.Refused), len(dirs)-1)])
+		}
+	}
+}
+
+// planDirQuotas returns the order that applies a change to the quotas in force.
+func (o *Operator) planDirQuotas(dirs []string, change func(*fsop.DirQuota) error) (*fsop.DirQuotaOrder, error) {
+	now, err := o.DirQuota("/") // first, so that any change during the other reads outdates the order
+	if err != nil {
+		return nil, err
+	}
+	order := &fsop.DirQuotaOrder{Replaces: now.Version}
+	for _, dir := range dirs {
+		q, err := o.ownQuota(dir)
+		if err != nil {
+			return nil, err
+		}
+		if err := change(&q); err != nil {
+			return nil, err
+		}
+		if err := o.dropNeedlessExemptions(&q); err != nil {
+			return nil, err
+		}
+		order.Dirs = append(order.Dirs, q)
+	}
+	return order, nil
+}
+
+// ownQuota returns what operators have set for a directory.
+func (o *Operator) ownQuota(dir string) (q fsop.DirQuota, err error) {
+	r, err := o.DirQuota(dir)
+	if err != nil {
+		return q, err
+	}
+	if len(r.Dirs) > 0 {
+		q = r.Dirs[0].Quota
+	}
+	q.Path = dir
+	return q, nil
+}
+
+// dropNeedlessExemptions keeps Unlimited only where it overrides the parent's limit for each
+// subdirectory. Elsewhere it would leave a quota without a limit, which still refuses renames.
+func (o *Operator) dropNeedlessExemptions(q *fsop.DirQuota) error {
+	q.EachBytes %= fsop.Unlimited
+	q.EachFiles %= fsop.Unlimited
+	parent, err := o.ownQuota(path.Dir(q.Path))
+	if err != nil {
+		return err
+	}
+	if q.Path == "/" || parent.EachBytes == 0 {
+		q.MaxBytes %= fsop.Unlimited
+	}
+	if q.Path == "/" || parent.EachFiles == 0 {
+		q.MaxFiles %= fsop.Unlimited
+	}
+	return nil
+}
+
+// awaitDirCount helps the replicas to count the files of directories, until that is done.
+func (o *Operator) awaitDirCount(progress func(done, total uint64)) error {
+	for {
+		now, err := o.DirQuota("/")
+		if err != nil || now.Counted >= now.Last {
+			return err
+		}
+		progress(now.Counted, now.Last)
+		if _, err := invoke[*fsstate.UpkeepResult](o, &fsstate.Upkeep{}); err != nil {
+			return err
+		}
+	}
+}
