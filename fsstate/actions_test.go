@@ -138,7 +138,18 @@ func limits(below uint64) map[string]func(*desk) {
 		}
 		return ownedIn(d.fs.Snapshot(), alice.UID)
 	}
+	// home has a quota below another one, so that a file from the shared directory crosses a boundary.
+	home := func(limit func(use fsop.DirUse) fsop.DirQuota) func(*desk) {
+		return func(d *desk) {
+			d.limitDirs(fsop.DirQuota{Path: "/", EachFiles: 100})
+			d.limitDirs(limit(d.dirUse("/home")), fsop.DirQuota{Path: "/", EachFiles: 100, MaxBytes: d.fs.state.Bytes - below})
+		}
+	}
 	return map[string]func(*desk){
+		"directory's bytes": home(func(use fsop.DirUse) fsop.DirQuota {
+			return fsop.DirQuota{Path: "/home", MaxBytes: use.Bytes - min(below, use.Bytes/3)} // see inodes.View.admits
+		}),
+		"directory's files": home(func(use fsop.DirUse) fsop.DirQuota { return fsop.DirQuota{Path: "/home", MaxFiles: use.Files} }),
 		"size": func(d *desk) {
 			s := &d.fs.state
 			for s.BytesMax = (s.Used()-below)*64/63 + 1; s.Limit() > s.Used()-below; {
@@ -225,7 +236,7 @@ func TestAnActionAtALimitWorksOrLosesNothing(t *testing.T) {
 // Disks can shrink, and quotas be lowered, to any size.
 func TestFilesCanBeReplacedFarAboveALimit(t *testing.T) {
 	for _, a := range actions() {
-		for _, name := range []string{"disks", "user's bytes", "export's bytes"} {
+		for _, name := range []string{"disks", "user's bytes", "export's bytes", "directory's bytes"} {
 			if a.inPlace && name == "disks" { // on full disks not even a removal could be ordered
 				continue
 			}

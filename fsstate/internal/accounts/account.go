@@ -117,6 +117,9 @@ type Head struct {
 	Counted    uint64 // labels and chains are right up to this inode number; layout.InoMax: all
 	Quotas     uint64 // the accounts for which HasQuota holds
 	NearlyFull uint64 // those among them that are fsop.NearlyFull
+
+	Guessed bool // the present pass of the count has relied on a label that it has not reached
+	Changed bool // it has changed a label
 }
 
 // Counting reports whether some labels may be out of date.
@@ -127,9 +130,9 @@ type View struct{ tree.Reader }
 
 // Head reads the head. That of a feature level before 9 has another length, and counts as missing.
 func (v View) Head() (h Head) {
-	var exports uint64
-	h.On = layout.GetNumbers(v.Reader, layout.AccountsKey, &h.Counted, &exports, &h.Quotas, &h.NearlyFull)
-	h.Exports = exports != 0
+	var flags uint64
+	h.On = layout.GetNumbers(v.Reader, layout.AccountsKey, &h.Counted, &flags, &h.Quotas, &h.NearlyFull)
+	h.Exports, h.Guessed, h.Changed = flags&1 != 0, flags&2 != 0, flags&4 != 0
 	return h
 }
 
@@ -149,13 +152,13 @@ func (v View) Account(dir uint64) Account {
 	return a
 }
 
-// chainMax ends a loop of accounts, which only a damaged state has.
-const chainMax = 1 << 12
+// ChainMax ends a loop of accounts, which only a damaged state has.
+const ChainMax = 1 << 12
 
 // Chain yields an account and those above it; nothing for 0.
 func (v View) Chain(dir uint64) iter.Seq2[uint64, Account] {
 	return func(yield func(uint64, Account) bool) {
-		for at, steps := dir, 0; at != 0 && steps < chainMax; steps++ {
+		for at, steps := dir, 0; at != 0 && steps < ChainMax; steps++ {
 			a := v.Account(at)
 			if !yield(at, a) {
 				return

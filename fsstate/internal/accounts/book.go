@@ -52,6 +52,20 @@ func (b *Book) SetCounted(ino uint64) {
 	b.putHead()
 }
 
+// Advance records a step of the count. A pass that has both guessed and changed a label is repeated,
+// because the guess may have been that label.
+func (b *Book) Advance(counted uint64, guessed, changed bool) {
+	h := b.head
+	h.Guessed, h.Changed = h.Guessed || guessed, h.Changed || changed
+	if counted == layout.InoMax {
+		if h.Guessed && h.Changed {
+			counted = 0
+		}
+		h.Guessed, h.Changed = false, false
+	}
+	b.SetCounted(counted)
+}
+
 // SetExports records whether each exported directory is an account, and begins the count anew.
 func (b *Book) SetExports(on bool) {
 	b.head.Exports = on
@@ -59,8 +73,9 @@ func (b *Book) SetExports(on bool) {
 }
 
 func (b *Book) putHead() {
-	h, exports := *b.head, bit(b.head.Exports)
-	b.keys.Put(layout.AccountsKey, layout.AppendNumbers(b.buffer[:0], &h.Counted, &exports, &h.Quotas, &h.NearlyFull))
+	h := *b.head
+	flags := bit(h.Exports) | bit(h.Guessed)<<1 | bit(h.Changed)<<2
+	b.keys.Put(layout.AccountsKey, layout.AppendNumbers(b.buffer[:0], &h.Counted, &flags, &h.Quotas, &h.NearlyFull))
 }
 
 // put replaces a record, and keeps the head's tallies.
@@ -93,7 +108,7 @@ func (b *Book) SetTerms(dir uint64, terms Terms) {
 // Add adds to the sums of an account and of those above it; nothing for 0. An account without a
 // quota goes with its last label.
 func (b *Book) Add(dir uint64, more Use) {
-	for steps := 0; dir != 0 && more != (Use{}) && steps < chainMax; steps++ {
+	for steps := 0; dir != 0 && more != (Use{}) && steps < ChainMax; steps++ {
 		before := b.view().Account(dir)
 		after := before
 		after.Use = after.Plus(more)
@@ -105,18 +120,19 @@ func (b *Book) Add(dir uint64, more Use) {
 	}
 }
 
-// Relabel moves an inode with its use to an account; 0: to none.
-func (b *Book) Relabel(ino, dir uint64, use Use) {
+// Relabel moves an inode with its use to an account; 0: to none. It reports whether it was in another.
+func (b *Book) Relabel(ino, dir uint64, use Use) bool {
 	was := b.view().Label(ino)
 	if was == dir {
-		return
+		return false
 	}
 	b.move(was, dir, use)
 	if dir == 0 {
 		b.keys.Delete(layout.LabelKey(ino))
-		return
+		return true
 	}
 	b.keys.Put(layout.LabelKey(ino), binary.BigEndian.AppendUint64(b.buffer[:0], dir))
+	return true
 }
 
 // Relink moves an account with its sums below another, whose chain must not contain it.

@@ -59,7 +59,7 @@ func (c *Audit) sums(report layout.Report) map[uint64]Use {
 			sums[dir] = sums[dir].Plus(c.own[label])
 			length++
 		}
-		if length == chainMax {
+		if length == ChainMax {
 			report("directory %d: the quotas above it form a loop", label)
 			break
 		}

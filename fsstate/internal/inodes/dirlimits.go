@@ -20,7 +20,7 @@ func quotaOf(dir uint64, a *accounts.Account) Quota {
 	return Quota{layout.Ownership{Bytes: a.Bytes, Files: a.Files, BytesMax: most.Bytes, FilesMax: most.Files}, dir, a.Open}
 }
 
-// QuotaList has room for the usual chain of quotas, which then needs no allocation.
+// QuotaList has space for the usual chain of quotas, which then needs no allocation.
 type QuotaList [4]Quota
 
 // QuotasAbove returns the quotas that apply to an inode, live or removed, the innermost first.
@@ -44,7 +44,7 @@ func (v View) QuotasAbove(n *Inode, buf *QuotaList) []Quota {
 }
 
 func (f *accountFinder) appendQuotas(list []Quota, account uint64) []Quota {
-	for account != 0 {
+	for account != 0 && len(list) < accounts.ChainMax {
 		a := f.account(account)
 		list = append(list, quotaOf(account, &a))
 		account = a.Above
@@ -156,7 +156,7 @@ func (t *Table) MayMove(m *Move) fsop.Status {
 	return fsop.OK
 }
 
-// admits reports whether a quota has room for a file from outside.
+// admits reports whether a quota has space for a file from outside.
 func (v View) admits(q *Quota, m *Move) bool {
 	bytes, files := m.Source.Used, uint64(1)
 	switch old := m.Replaced; {

@@ -15,6 +15,7 @@ import (
 // suffices.
 
 // accountDepthMax bounds the way up to a directory whose label is right, as posix.RenameDepthMax.
+// Beyond it the label found there is a guess, and the count takes further passes.
 const accountDepthMax = 1 << 16
 
 func (v View) accounts() accounts.View { return accounts.View{Reader: v.Reader} }
@@ -51,6 +52,9 @@ type accountFinder struct {
 	known  map[uint64]uint64 // the accounts of directories that the count has not reached
 	fixed  map[uint64]bool   // those among them whose chains it has corrected
 	places *Reach            // nil unless it is a step of the count
+
+	guessed bool // a way up was longer than accountDepthMax
+	changed bool // it has changed a directory's label
 }
 
 func (f *accountFinder) current() View {
@@ -85,7 +89,7 @@ func (f *accountFinder) walkUp(dir uint64) (way []uint64, account uint64) {
 		if account, ok := f.known[dir]; ok {
 			return way, account
 		}
-		if f.places != nil && !f.places.Spent(v) {
+		if f.places != nil && len(way) == 0 {
 			f.places.Visit(v, dir)
 		}
 		way = append(way, dir)
@@ -98,6 +102,7 @@ func (f *accountFinder) walkUp(dir uint64) (way []uint64, account uint64) {
 			return way, 0
 		}
 	}
+	f.guessed = f.guessed || dir > v.State.Accounts.Counted
 	return way, v.accounts().Label(dir)
 }
 
@@ -169,7 +174,7 @@ func (v View) directoriesOf(n *Inode) (dirs []uint64) {
 func (f *accountFinder) rank(account uint64) (export, depth int) {
 	export = fsop.ExportsMax
 	s := f.current().State
-	for ; account != 0; account = f.account(account).Above {
+	for ; account != 0 && depth < accounts.ChainMax; account = f.account(account).Above {
 		depth++
 		if s.Accounts.Exports && s.Policy != nil && s.isExported(account) {
 			export = s.Policy.Regions[account][0]
@@ -228,7 +233,9 @@ func (f *accountFinder) relabelDirectory(dir *Inode) {
 	} else if !f.current().accounts().Account(dir.Ino).Gone {
 		book.SetTerms(dir.Ino, accounts.Terms{})
 	}
-	book.Relabel(dir.Ino, account, useOf(dir))
+	if book.Relabel(dir.Ino, account, useOf(dir)) {
+		f.changed = true
+	}
 }
 
 func useOf(n *Inode) accounts.Use { return accounts.Use{Bytes: n.Used, Files: 1} }
@@ -260,7 +267,8 @@ func (t *Table) endAccount(n *Inode) {
 // countAccounts corrects the labels of some more inodes.
 func (t *Table) countAccounts(most int) {
 	f := accountFinder{table: t, places: new(Reach)}
-	t.book.SetCounted(t.eachInodeWithin(f.places, t.State.Accounts.Counted, most, f.relabel))
+	counted := t.eachInodeWithin(f.places, t.State.Accounts.Counted, most, f.relabel)
+	t.book.Advance(counted, f.guessed, f.changed)
 	t.book.CloseIfEmpty()
 }
 

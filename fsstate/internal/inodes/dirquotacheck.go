@@ -26,7 +26,7 @@ func (c *AccountAudit) Count(n *Inode) {
 		return
 	}
 	c.sums.Count(n.Ino, useOf(n))
-	if n.Ino > v.State.Accounts.Counted || n.Parent == 0 {
+	if v.State.Accounts.Counting() || n.Parent == 0 {
 		return
 	}
 	want := c.finder.around(n)
@@ -36,7 +36,9 @@ func (c *AccountAudit) Count(n *Inode) {
 		}
 		want = n.Ino
 	}
-	if label := v.accounts().Label(n.Ino); label != want {
+	label := v.accounts().Label(n.Ino)
+	missed := label == 0 && v.State.isExported(want) // earlier levels did not count below RegionDepthMax
+	if label != want && !missed {
 		c.report("inode %d: counts for directory %d instead of %d", n.Ino, label, want)
 	}
 }

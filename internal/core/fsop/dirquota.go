@@ -7,7 +7,8 @@ const (
 	// DirQuotasMax bounds the directories with a quota, including those that have it by EachBytes or
 	// EachFiles.
 	DirQuotasMax = 1_000_000
-	// DirQuotaDepthMax bounds the directories with a quota that lie inside each other.
+	// DirQuotaDepthMax bounds the quotas that apply to a directory when it gets one, or when its
+	// subdirectories do. Finding those below it would take a walk, so they do not count.
 	DirQuotaDepthMax = 8
 	// DirQuotasOrderedMax bounds the directories in one order.
 	DirQuotasOrderedMax = 16
@@ -54,8 +55,7 @@ type DirQuota struct {
 //   - ENOENT, ENOTDIR, ENAMETOOLONG or EROFS if a path is missing, is no directory, is too long or
 //     lies in a snapshot,
 //   - ENOSPC if there would be more than DirQuotasMax quotas,
-//   - EMLINK if they would nest deeper than DirQuotaDepthMax,
-//   - EAGAIN if the order is possible only after the count that is under way.
+//   - EMLINK if a new one would lie below DirQuotaDepthMax others.
 type SetDirQuotaResult struct {
 	Head
 	Version uint64 // always the one in force

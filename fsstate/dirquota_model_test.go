@@ -1,0 +1,382 @@
+package fsstate
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"testing"
+
+	"bfsd/fsstate/internal/accounts"
+	"bfsd/fsstate/internal/inodes"
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+)
+
+// quotaModel knows what operators have ordered, and derives all else from walks.
+type quotaModel struct {
+	*world
+	*rand.Rand
+	ordered  map[Handle]fsop.DirQuota // a directory that a restore brings back has another handle
+	byExport map[Handle]bool          // its own limits end with its export
+	exported []string
+	dirs     []Handle
+	files    []Handle
+	snapshot string
+	seen     map[string]int
+}
+
+// walked is a directory that a walk has found.
+type walked struct {
+	fsop.DirUse
+	handle  Handle
+	chain   []*walked // the directories whose quotas apply to it, the innermost last
+	limited bool
+}
+
+// account returns the directory whose quota is the innermost, or nil.
+func (d *walked) account() *walked {
+	if len(d.chain) == 0 {
+		return nil
+	}
+	return d.chain[len(d.chain)-1]
+}
+
+func (d *walked) add(o *Object) {
+	for _, q := range d.chain {
+		q.Bytes += o.Used
+		q.Files++
+	}
+}
+
+// walk returns all directories with their sums, the root first.
+func (m *quotaModel) walk() (all []*walked) {
+	var way []*walked
+	names, linked := map[uint64][]*walked{}, map[uint64]Object{}
+	kit.Must(m, m.fs.Snapshot().Walk(0, func(o *Object) error {
+		switch {
+		case o.Type == TypeDirectory:
+			way = append(way[:o.Depth], m.enter(way[:o.Depth], o))
+			all = append(all, way[o.Depth])
+			way[o.Depth].add(o)
+		case o.Nlink == 1:
+			way[o.Depth-1].add(o)
+		default:
+			names[o.Ino], linked[o.Ino] = append(names[o.Ino], way[o.Depth-1]), *o
+		}
+		return nil
+	}))
+	for ino, o := range linked {
+		m.countedName(ino, names[ino]).add(&o)
+	}
+	return all
+}
+
+func (m *quotaModel) enter(way []*walked, o *Object) *walked {
+	d := &walked{handle: Handle{Ino: o.Ino, Gen: o.Gen}}
+	d.Ino, d.Quota = o.Ino, m.ordered[d.handle]
+	d.Quota.Path = "/"
+	var parent fsop.DirQuota
+	if len(way) > 0 {
+		above := way[len(way)-1]
+		parent, d.chain = above.Quota, slices.Clip(above.chain)
+		d.Quota.Path = path.Join(parent.Path, o.Name)
+	}
+	d.MaxBytes = cmp.Or(d.Quota.MaxBytes, parent.EachBytes) % fsop.Unlimited
+	d.MaxFiles = cmp.Or(d.Quota.MaxFiles, parent.EachFiles) % fsop.Unlimited
+	d.limited = m.ordered[d.handle] != fsop.DirQuota{} || parent.EachBytes|parent.EachFiles != 0
+	exported := slices.Contains(m.exported, d.Quota.Path)
+	if exported {
+		d.chain = nil
+	}
+	if d.limited || (exported && m.fs.state.Accounts.Exports) {
+		d.chain = append(d.chain, d)
+	}
+	return d
+}
+
+// countedName returns the directory for which a hard-linked file counts. The state may choose among
+// the most deeply nested ones of the first export.
+func (m *quotaModel) countedName(ino uint64, dirs []*walked) *walked {
+	export := func(d *walked) int {
+		if d.account() == nil || !m.fs.state.Accounts.Exports {
+			return 0
+		}
+		return slices.Index(m.exported, d.chain[0].Quota.Path)
+	}
+	order := func(a, b *walked) int { return cmp.Or(export(a)-export(b), len(b.chain)-len(a.chain)) }
+	best, label := slices.MinFunc(dirs, order), accounts.View{Reader: m.fs.tree.Reader()}.Label(ino)
+	for _, d := range dirs {
+		if order(d, best) == 0 && d.account() != nil && d.account().Ino == label {
+			return d
+		}
+	}
+	return best
+}
+
+// compare finishes the count, and compares every quota with a walk.
+func (m *quotaModel) compare() {
+	m.Helper()
+	m.keepUp()
+	var want []fsop.DirUse
+	nearlyFull, exports := uint64(0), m.fs.view().ExportUse()
+	for _, d := range m.walk() {
+		if d.limited {
+			want = append(want, d.DirUse)
+			nearlyFull += uint64(fsop.Flag(fsop.NearlyFull(d.Bytes, d.MaxBytes) || fsop.NearlyFull(d.Files, d.MaxFiles)))
+		}
+		use := ExportUse{Quota: ExportQuota{Path: d.Quota.Path, MaxBytes: d.Quota.MaxBytes, MaxFiles: d.Quota.MaxFiles}, Bytes: d.Bytes, Files: d.Files}
+		if i := slices.Index(m.exported, d.Quota.Path); i >= 0 && exports != nil && exports[i] != use {
+			m.Fatalf("an export is counted with %+v, and has %+v", exports[i], use)
+		}
+		m.compareFree(d)
+	}
+	slices.SortFunc(want, func(a, b fsop.DirUse) int { return cmp.Compare(a.Ino, b.Ino) })
+	if got := m.dirQuotas(); !slices.Equal(got, want) {
+		m.Fatalf("the quotas are\n%+v\nand a walk finds\n%+v", got, want)
+	}
+	if quotas, full := m.fs.Snapshot().DirQuotaCounts(); quotas != uint64(len(want)) || full != nearlyFull {
+		m.Fatalf("%d of %d quotas are nearly full, and not %d of %d", nearlyFull, len(want), full, quotas)
+	}
+	m.seen["comparisons"]++
+}
+
+func (m *quotaModel) compareFree(d *walked) {
+	m.Helper()
+	free := m.fs.state.Available()
+	for _, q := range d.chain {
+		if q.MaxBytes > 0 {
+			free = min(free, q.MaxBytes-min(q.MaxBytes, q.Bytes))
+		}
+	}
+	if df := must[*StatFSResult](m.world, superuser, &StatFS{Object: d.handle}); df.FreeBytes != free {
+		m.Fatalf("df of %s shows %+v, and %d bytes are free", d.Quota.Path, df, free)
+	}
+}
+
+func (m *quotaModel) dir() Handle  { return m.dirs[m.IntN(min(len(m.dirs), 3+m.IntN(60)))] }
+func (m *quotaModel) name() string { return fmt.Sprint(m.IntN(5)) }
+
+func (m *quotaModel) file() Handle {
+	return m.files[max(0, len(m.files)-1-m.IntN(40))]
+}
+
+func (m *quotaModel) userCall() Args {
+	data := make([]byte, 1+m.IntN(3*PageSize))
+	return []Args{
+		&Create{Dir: m.dir(), Name: m.name()}, &Create{Dir: m.dir(), Name: m.name()}, &Mkdir{Dir: m.dir(), Name: m.name()},
+		&Link{Object: m.file(), Dir: m.dir(), Name: m.name()}, &Symlink{Dir: m.dir(), Name: m.name(), Target: "t"},
+		&Remove{Dir: m.dir(), Name: m.name()}, &Remove{Dir: m.dir(), Name: m.name()}, &Rmdir{Dir: m.dir(), Name: m.name()},
+		&Rename{FromDir: m.dir(), FromName: m.name(), ToDir: m.dir(), ToName: m.name()},
+		&Rename{FromDir: m.dir(), FromName: m.name(), ToDir: m.dir(), ToName: m.name()},
+		&Write{Object: m.file(), Offset: m.Uint64N(6 * PageSize), Data: data},
+		&Write{Object: m.file().Removed(), Offset: m.Uint64N(6 * PageSize), Data: data},
+		&KeepRemoved{Objects: []Handle{m.file(), m.file()}},
+		&Deallocate{Object: m.file(), Length: 3 * PageSize},
+		&SetXattr{Object: m.dir(), Name: "tag", Value: data[:len(data)/16]},
+	}[m.IntN(15)]
+}
+
+// work runs a user's call. No quota may be exceeded by it, and a refusal must change nothing.
+func (m *quotaModel) work() {
+	a, before := m.userCall(), m.fs.Snapshot()
+	defer before.Release()
+	r := m.do(superuser, a)
+	m.seen[fmt.Sprint(a.Kind(), " ", r.Code())]++
+	if made, ok := r.(*CreateResult); ok && made.Status == OK {
+		m.fs.state.NextIno += inodes.RunLength // so that a count takes many steps
+		if a.Kind() == KindMkdir {
+			m.dirs = append(m.dirs, made.Object)
+		} else {
+			m.files = append(m.files, made.Object)
+		}
+	}
+	if m.fs.state.Accounts.Counting() {
+		m.seen["calls during a count"]++
+		return
+	}
+	was, now := accounts.View{Reader: before.tree.Reader()}, accounts.View{Reader: m.fs.tree.Reader()}
+	// A file that loses its name in one quota may have another name in a full one.
+	unlinks := a.Kind() == KindRemove || (a.Kind() == KindRename && m.replacedLink(before, a.(*Rename)))
+	for dir, q := range now.From(0) {
+		old, most := was.Account(dir), q.InForce()
+		exceeded := (most.Bytes > 0 && q.Bytes > max(most.Bytes, old.Bytes)) || (most.Files > 0 && q.Files > max(most.Files, old.Files))
+		changed := r.Code() != OK && (q.Bytes != old.Bytes || q.Files != old.Files)
+		if m.fs.Rules() >= fsop.RulesDirQuotas && ((exceeded && !unlinks) || changed) {
+			m.Fatalf("%T with status %v took directory %d from %+v to %+v", a, r.Code(), dir, old, q)
+		}
+	}
+}
+
+func (*quotaModel) replacedLink(before *Snapshot, a *Rename) bool {
+	var n inodes.Inode
+	_, ino, _ := before.view().Find(a.ToDir.Ino, a.ToName)
+	return before.view().Inode(ino, &n) && n.Type != TypeDirectory && n.Nlink > 1
+}
+
+func (m *quotaModel) limit(unit uint64) uint64 {
+	return []uint64{0, 0, 0, unit, 3 * unit, 9 * unit, fsop.Unlimited}[m.IntN(7)]
+}
+
+func (m *quotaModel) orderDirQuotas() {
+	all := m.walk()
+	var order []fsop.DirQuota
+	changes := map[Handle]fsop.DirQuota{}
+	for range 1 + m.IntN(2) {
+		d, q := all[m.IntN(len(all))], fsop.DirQuota{}
+		if limited := slices.DeleteFunc(slices.Clone(all), func(d *walked) bool { return !d.limited }); len(limited) > 0 && m.IntN(2) == 0 {
+			d = limited[m.IntN(len(limited))]
+		} else {
+			q = fsop.DirQuota{MaxBytes: m.limit(4 * PageSize), MaxFiles: m.limit(6)}
+		}
+		if m.IntN(8) == 0 {
+			q.EachBytes, q.EachFiles = m.limit(2*PageSize), m.limit(3)
+		}
+		changes[d.handle] = q
+		q.Path = d.Quota.Path
+		order = append(order, q)
+	}
+	if s := m.orderDirs(order...).Status; s != OK {
+		m.Fatalf("%+v: status %v", order, s)
+	}
+	maps.Copy(m.ordered, changes)
+	for h := range changes {
+		m.byExport[h] = false
+	}
+}
+
+func (m *quotaModel) handleAt(path string) Handle {
+	n, _, _ := m.fs.view().Follow(path)
+	return n.Handle()
+}
+
+func (m *quotaModel) orderExportQuota(path string, bytes uint64) {
+	if s := m.orderQuotas(QuotaOrder{Exports: []ExportQuota{{Path: path, MaxBytes: bytes}}}); s != OK {
+		m.Fatalf("the quota of %s has status %v", path, s)
+	}
+	h := m.handleAt(path)
+	q := m.ordered[h]
+	m.byExport[h] = m.byExport[h] || q.MaxBytes|q.MaxFiles == 0
+	q.MaxBytes, q.MaxFiles = bytes, 0
+	m.ordered[h] = q
+}
+
+func (m *quotaModel) changeExports() {
+	all := m.walk()
+	paths := []string{"/", all[m.IntN(min(len(all), 8))].Quota.Path}
+	paths = slices.Compact(paths[:1+m.IntN(2)])
+	for _, p := range m.exported {
+		if h := m.handleAt(p); m.byExport[h] && !slices.Contains(paths, p) {
+			m.ordered[h] = fsop.DirQuota{EachBytes: m.ordered[h].EachBytes, EachFiles: m.ordered[h].EachFiles}
+		}
+	}
+	m.exported = paths
+	m.exportOnly(paths...)
+}
+
+// snapshotOrRestore lets users and operators work beside the restore.
+func (m *quotaModel) snapshotOrRestore(step int) {
+	if m.snapshot == "" {
+		m.snapshot = fmt.Sprint("s", step)
+		m.takeSnapshot(m.snapshot)
+		return
+	}
+	order := &RestoreOrder{Snapshot: m.snapshot, Path: "/", Undo: fmt.Sprint("undo", step), Open: true}
+	m.command(SnapshotCommand{Restore: order})
+	for must[*UpkeepResult](m.world, superuser, &Upkeep{}).More {
+		m.sound()
+		m.work()
+	}
+	m.snapshot, m.dirs = "", nil
+	for _, d := range m.walk() {
+		m.dirs = append(m.dirs, d.handle)
+	}
+	m.seen["restores"]++
+}
+
+// restart continues with a state that has been loaded from the pairs.
+func (m *quotaModel) restart() {
+	fresh := New(Config{Signed: hashSigned})
+	kit.Must(m, fresh.Load(pairsOf(m, m.fs.Snapshot(), nil)))
+	if fresh.state.Accounts != m.fs.state.Accounts {
+		m.Fatalf("a restart makes %+v of %+v", fresh.state.Accounts, m.fs.state.Accounts)
+	}
+	m.fs = fresh
+}
+
+func (m *quotaModel) operate(step int) {
+	switch n := m.IntN(300); {
+	case n < 10:
+		m.orderDirQuotas()
+	case n < 40:
+		m.do(superuser, &Upkeep{})
+	case n < 42:
+		m.changeExports()
+	case n < 43:
+		m.orderExportQuota(m.exported[m.IntN(len(m.exported))], m.Uint64N(2)*150*PageSize)
+	case n < 44:
+		m.snapshotOrRestore(step)
+	case n < 45:
+		m.restart()
+	case n < 48:
+		m.now += fsop.Minute // removed files age
+	case n < 52:
+		m.compare()
+	}
+}
+
+func runQuotaModel(t *testing.T, seed uint64, steps int, seen map[string]int) {
+	w := newSnapshotWorld(t, Config{Rules: fsop.RulesDirQuotas - 1, Exports: []Export{{Path: "/"}, {Path: "/a"}}})
+	m := &quotaModel{
+		world: w, Rand: rand.New(rand.NewPCG(seed, 144)), seen: seen, exported: []string{"/", "/a"},
+		ordered: map[Handle]fsop.DirQuota{}, byExport: map[Handle]bool{}, files: []Handle{{}},
+	}
+	m.dirs = []Handle{m.root(), m.handleAt("/a")}
+	for range 600 {
+		m.work()
+	}
+	if seed%2 == 0 { // the upgrade finds a quota, which is counted whole or in part
+		m.orderExportQuota("/a", 150*PageSize)
+	}
+	if seed%4 == 0 {
+		m.keepUp()
+	}
+	m.fs.Raise(RulesNewest)
+	for step := range steps {
+		m.work()
+		m.operate(step)
+		if step%10 == 0 {
+			m.sound()
+		}
+	}
+	kit.Must(t, m.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id }))
+	m.compare()
+	if m.orderQuotas(QuotaOrder{Off: true}); m.fs.tree.Reader().Count(layout.AccountsKey, layout.ExportKey(layout.InoMax)) > 0 {
+		t.Error("accounts are left after all quotas have ended")
+	}
+}
+
+func TestQuotasOfDirectoriesEqualAWalk(t *testing.T) {
+	runQuotaModel(t, 2, 1500, map[string]int{})
+}
+
+func TestQuotasOfDirectoriesEqualAWalkForManySeeds(t *testing.T) {
+	tier.Slow(t)
+	seen := map[string]int{}
+	for seed := range uint64(12) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runQuotaModel(t, seed, 3000, seen) })
+	}
+	t.Log(seen)
+	for _, event := range []string{
+		"comparisons", "restores", "calls during a count", fmt.Sprint(KindRename, " ", EXDEV), fmt.Sprint(KindLink, " ", EXDEV),
+		fmt.Sprint(KindRename, " ", EDQUOT), fmt.Sprint(KindWrite, " ", EDQUOT), fmt.Sprint(KindRmdir, " ", OK),
+	} {
+		if seen[event] < 10 {
+			t.Errorf("%q has happened only %d times", event, seen[event])
+		}
+	}
+}
