@@ -96,9 +96,10 @@ func (a *Account) encode(buf *[recordLen]byte) []byte {
 	return buf[:]
 }
 
-func decode(b []byte) (a Account, ok bool) {
+// decode returns the zero value for a missing or malformed record.
+func decode(b []byte) (a Account) {
 	if len(b) != shortRecordLen && len(b) != recordLen {
-		return a, false
+		return a
 	}
 	var n [recordLen / 8]uint64
 	for i := range len(b) / 8 {
@@ -106,7 +107,7 @@ func decode(b []byte) (a Account, ok bool) {
 	}
 	a.Use, a.Above = Use{Bytes: n[0], Files: n[1], Removed: n[5], Open: n[6]}, n[4]
 	a.Terms = Terms{Own: Limits{n[2], n[3]}, Each: Limits{n[7], n[8]}, Default: Limits{n[9], n[10]}, Lasting: n[11]&1 != 0, Gone: n[11]&2 != 0}
-	return a, true
+	return a
 }
 
 // Head is the part of the state about all accounts. It has a pair while On is set, and is the zero
@@ -148,8 +149,7 @@ func (v View) Label(ino uint64) uint64 {
 // Account reads a directory's record.
 func (v View) Account(dir uint64) Account {
 	b, _ := v.Get(layout.ExportKey(dir))
-	a, _ := decode(b)
-	return a
+	return decode(b)
 }
 
 // ChainMax ends a loop of accounts, which only a damaged state has.
@@ -172,8 +172,7 @@ func (v View) Chain(dir uint64) iter.Seq2[uint64, Account] {
 func (v View) From(dir uint64) iter.Seq2[uint64, Account] {
 	return func(yield func(uint64, Account) bool) {
 		v.Scan(layout.ExportKey(min(dir, layout.InoMax)), layout.ExportKey(layout.InoMax), func(k tree.Key, b []byte) bool {
-			a, _ := decode(b)
-			return yield(k.Lo&layout.InoMax, a)
+			return yield(k.Lo&layout.InoMax, decode(b))
 		})
 	}
 }
