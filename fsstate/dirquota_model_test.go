@@ -2,6 +2,7 @@ package fsstate
 
 import (
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -202,14 +203,26 @@ func (m *quotaModel) work() {
 	was, now := accounts.View{Reader: before.tree.Reader()}, accounts.View{Reader: m.fs.tree.Reader()}
 	// A file that loses its name in one quota may have another name in a full one.
 	unlinks := a.Kind() == KindRemove || (a.Kind() == KindRename && m.replacedLink(before, a.(*Rename)))
+	regrows := a.Kind() == KindWrite && m.isTruncated(a.(*Write).Object)
 	for dir, q := range now.From(0) {
 		old, most := was.Account(dir), q.InForce()
 		exceeded := (most.Bytes > 0 && q.Bytes > max(most.Bytes, old.Bytes)) || (most.Files > 0 && q.Files > max(most.Files, old.Files))
 		changed := r.Code() != OK && (q.Bytes != old.Bytes || q.Files != old.Files)
-		if m.fs.Rules() >= fsop.RulesDirQuotas && ((exceeded && !unlinks) || changed) {
+		if m.fs.Rules() >= fsop.RulesDirQuotas && ((exceeded && !unlinks && !regrows) || changed) {
 			m.Fatalf("%T with status %v took directory %d from %+v to %+v", a, r.Code(), dir, old, q)
 		}
 	}
+}
+
+// isTruncated reports whether a restore has lately shortened a file above a quota.
+func (m *quotaModel) isTruncated(file Handle) bool {
+	list, _ := m.fs.tree.Get(layout.ExportTruncationsKey)
+	for entry := range slices.Chunk(list, 5*8) {
+		if binary.BigEndian.Uint64(entry) == file.Ino {
+			return true
+		}
+	}
+	return false
 }
 
 func (*quotaModel) replacedLink(before *Snapshot, a *Rename) bool {
