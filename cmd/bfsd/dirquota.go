@@ -125,8 +125,8 @@ func (c quotaShowCmd) showDir(p *process, o *operator.Operator) error {
 
 // dirsBesideExports returns the quotas of directories, except those that the table of exports shows
 // in full. It is empty at a feature level without such quotas.
-func dirsBesideExports(o *operator.Operator, exports []fsop.ExportUse) (list []dirQuota, counting bool, err error) {
-	now, err := o.DirQuotas("/")
+func dirsBesideExports(read func(top string) (*fsop.ListDirQuotasResult, error), exports []fsop.ExportUse) (list []dirQuota, counting bool, err error) {
+	now, err := read("/")
 	if errors.Is(err, operator.ErrNoDirQuotas) {
 		return nil, false, nil
 	}

@@ -56,7 +56,7 @@ func (c quotaShowCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	dirs, countingDirs, err := dirsBesideExports(o, now.Exports)
+	dirs, countingDirs, err := dirsBesideExports(o.DirQuotas, now.Exports)
 	if err != nil {
 		return err
 	}
