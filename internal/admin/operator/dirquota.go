@@ -75,7 +75,7 @@ func dirQuotaError(s fsop.Status, dir string) error {
 	case fsop.ENOSPC:
 		return fmt.Errorf("%s: at most %d directories can have a quota; end some that bfsd quota show lists", name, fsop.DirQuotasMax)
 	case fsop.EMLINK:
-		return fmt.Errorf("%s: quotas nest at most %d deep; end one above or below it, which bfsd quota show lists", name, fsop.DirQuotaDepthMax)
+		return fmt.Errorf("%s: quotas nest at most %d deep; end one above it, which bfsd quota show lists", name, fsop.DirQuotaDepthMax)
 	default:
 		return fmt.Errorf("%s: the replicas refused the quota with status %d", name, s)
 	}

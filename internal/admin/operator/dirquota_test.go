@@ -112,6 +112,16 @@ func TestEachLimitsTheSubdirectoriesWithoutALimitOfTheirOwn(t *testing.T) {
 	w.has("/", "/v/grown:0:99")
 }
 
+func TestTheRootIsNotItsOwnParent(t *testing.T) {
+	w := newQuotaTown(t)
+	w.set(func(q *fsop.DirQuota) error { q.EachBytes, q.EachFiles = 9000, 90; return nil }, "/")
+	w.set(func(q *fsop.DirQuota) error {
+		*q = fsop.DirQuota{Path: "/", MaxBytes: fsop.Unlimited, MaxFiles: fsop.Unlimited}
+		return nil
+	}, "/")
+	w.has("/", "")
+}
+
 func TestAListOfQuotasHasAllPagesAndNoNeighbours(t *testing.T) {
 	w := newQuotaTown(t)
 	w.mkdir("/v", "/vv")

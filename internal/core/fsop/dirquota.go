@@ -39,10 +39,10 @@ type DirQuotaOrder struct {
 // end the quota. That of an exported directory is the one that an ExportQuota sets.
 type DirQuota struct {
 	Path string // from the root, without symbolic links
-	// What the directory may hold. 0 means the parent's limit for each subdirectory, or else none.
+	// The directory's own limits. 0 means the parent's limit for each subdirectory, or else none.
 	// Unlimited means none in spite of the parent's.
 	MaxBytes, MaxFiles uint64
-	// What each subdirectory may hold, existing or future, unless it has such a limit of its own.
+	// The limits of each subdirectory, existing or future, unless it has such a limit of its own.
 	// 0 means no limit. The count finds the existing ones: the operator sends no order for them.
 	EachBytes, EachFiles uint64
 }

@@ -227,7 +227,7 @@ func limitAdvice(o *obedient) {
 	examples.command("bfsd quota set --bytes --default --files").obey()
 	examples.command("bfsd quota set --bytes --user").obey()
 	examples.command("bfsd quota set --bytes --export").obey()
-	examples.command("bfsd quota set --bytes --dir").with("/projects/x", "/home").obey()
+	examples.command("bfsd quota set --bytes").with("/projects/x", "/home").obey()
 	examples.command("bfsd quota set --bytes --each").with("/volumes", "/home").obey()
 }
 
