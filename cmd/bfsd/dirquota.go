@@ -5,8 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"text/tabwriter"
+
+	"github.com/dustin/go-humanize/english"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
@@ -192,8 +195,34 @@ func (c quotaSetCmd) setDirs(p *process) error {
 	if err != nil {
 		return err
 	}
-	return reportDirs(p, o, dirs)
+	if err := reportDirs(p, o, dirs); err != nil || len(c.Each) == 0 {
+		return err
+	}
+	return warnOfFullSubdirs(p, o, dirs)
 }
+
+// warnOfFullSubdirs says how many subdirectories of some directories exceed their limits.
+func warnOfFullSubdirs(p *process, o *operator.Operator, parents []string) error {
+	all, err := o.DirQuotas("/")
+	if err != nil {
+		return fmt.Errorf(setButNotShown, err)
+	}
+	over := map[string]int{}
+	for _, d := range describeDirQuotas(all.Dirs) {
+		if d.Path != "/" && d.percent() > 100 {
+			over[path.Dir(d.Path)]++
+		}
+	}
+	for _, parent := range parents {
+		if n := over[parent]; n > 0 {
+			p.tell(fmt.Sprintf("WARNING: users can add nothing to %s above the limit. To list the fullest first: bfsd quota show --dir %s",
+				english.Plural(n, "subdirectory", "subdirectories"), shownPath(parent)))
+		}
+	}
+	return nil
+}
+
+const setButNotShown = "the quota is set, but cannot be shown: %w"
 
 // reportDirs prints the quotas that a command has left to some directories.
 func reportDirs(p *process, o *operator.Operator, dirs []string) error {
@@ -201,7 +230,7 @@ func reportDirs(p *process, o *operator.Operator, dirs []string) error {
 	for _, dir := range dirs {
 		now, err := o.DirQuota(dir)
 		if err != nil {
-			return fmt.Errorf("the quota is set, but cannot be shown: %w", err)
+			return fmt.Errorf(setButNotShown, err)
 		}
 		if len(now.Dirs) == 0 {
 			fmt.Fprintf(p.stdout, "%s has no quota of its own\n", shownPath(dir))

@@ -205,6 +205,7 @@ func TestAnOperatorFindsRaisesAndEndsQuotasOfDirectories(t *testing.T) {
 	c.says("quota set --dir /secret-project --files none", exit.OK, "/secret-project has no quota")
 	c.says("quota show --dir /secret-project", exit.OK, "nor a directory below it has a quota")
 	c.says("quota show --dir /secret-project --json", exit.OK, `"directories": []`)
+	c.says("quota set --each /volumes --files 2", exit.OK, "add nothing to 1 subdirectory above the limit")
 	c.says("quota set --each /volumes --files 6", exit.OK, "no limit 6 /volumes")
 	c.reportsNearlyFull(0)
 	c.takes("volumes/old", 3)

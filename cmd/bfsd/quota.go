@@ -84,6 +84,9 @@ func (c quotaShowCmd) operate(p *process, o *operator.Operator) error {
 	case now.Counted < now.Last:
 		fmt.Fprintln(p.stderr, "the files that exist are still being counted: new quotas apply after that")
 	}
+	if len(dirs) > 0 && (now.On || len(now.Exports) > 0) {
+		fmt.Fprintln(p.stdout)
+	}
 	return printDirQuotas(p, dirs)
 }
 

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -88,7 +89,7 @@ func (o *Operator) SetDirQuotas(dirs []string, change func(*fsop.DirQuota) error
 		return err
 	}
 	if err := o.awaitDirCount(progress); err != nil {
-		return fmt.Errorf("the quota is set, and the replicas go on counting the files; the same command waits for that again: %w", err)
+		return fmt.Errorf("the quota is set, and the replicas go on counting the files; the same command waits for that again: %w", cmp.Or(o.ctx.Err(), err))
 	}
 	return nil
 }
