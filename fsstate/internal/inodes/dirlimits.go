@@ -145,7 +145,7 @@ func (t *Table) MayMove(m *Move) fsop.Status {
 	if f.ofDirectory(m.From.Ino) == target {
 		return fsop.OK
 	}
-	if m.Source.Type == fsop.TypeDirectory || m.Source.Nlink > 1 {
+	if m.Source.Nlink > 1 { // as every directory has
 		return fsop.EXDEV
 	}
 	for _, q := range f.appendQuotas(nil, target) {
