@@ -368,7 +368,8 @@ func runQuotaModel(t *testing.T, seed uint64, steps int, seen map[string]int) {
 	}
 	kit.Must(t, m.fs.Refound(Config{}, func(id FrontEnd) FrontEnd { return id }))
 	m.compare()
-	if m.orderQuotas(QuotaOrder{Off: true}); m.fs.tree.Reader().Count(layout.AccountsKey, layout.ExportKey(layout.InoMax)) > 0 {
+	m.orderQuotas(QuotaOrder{Off: true})
+	if m.fs.tree.Reader().Count(layout.AccountsKey, layout.ExportKey(layout.InoMax)) > 0 {
 		t.Error("accounts are left after all quotas have ended")
 	}
 }

@@ -1,16 +1,12 @@
 package accounts
 
-import (
-	"maps"
-	"slices"
-
-	"bfsd/fsstate/internal/layout"
-)
+import "bfsd/fsstate/internal/layout"
 
 // Audit compares the accounts with the inodes. It takes memory for each account.
 type Audit struct {
 	view   View
 	own    map[uint64]Use // by label
+	used   []uint64       // the keys of own, in the order of their first inodes
 	labels uint64
 }
 
@@ -19,10 +15,15 @@ func NewAudit(v View) *Audit { return &Audit{view: v, own: map[uint64]Use{}} }
 
 // Count must be called once for each inode, live or removed.
 func (c *Audit) Count(ino uint64, use Use) {
-	if dir := c.view.Label(ino); dir != 0 {
-		c.own[dir] = c.own[dir].Plus(use)
-		c.labels++
+	dir := c.view.Label(ino)
+	if dir == 0 {
+		return
 	}
+	if _, known := c.own[dir]; !known {
+		c.used = append(c.used, dir)
+	}
+	c.own[dir] = c.own[dir].Plus(use)
+	c.labels++
 }
 
 // Finish reports sums, labels and tallies that do not match. head is the one in memory.
@@ -53,7 +54,7 @@ func (c *Audit) Finish(head Head, report layout.Report) {
 // sums returns what each account must have, with those below it.
 func (c *Audit) sums(report layout.Report) map[uint64]Use {
 	sums := map[uint64]Use{}
-	for _, label := range slices.Sorted(maps.Keys(c.own)) {
+	for _, label := range c.used {
 		length := 0
 		for dir := range c.view.Chain(label) {
 			sums[dir] = sums[dir].Plus(c.own[label])
