@@ -38,9 +38,10 @@
 //   - every goroutine ends, within a bound, too.
 //
 // A third of the worlds live at a limit, beside snapshots: the size, the number of files, or the quota
-// of a user or an export (limit_test.go). They have the same faults, and other users (team_test.go).
-// These write files front to back with many calls in flight, and save them in place (writer_test.go,
-// writeback_test.go). A Go program appends with deadlines (appender_test.go). Each run checks that
+// of a user, an export or a directory (limit_test.go). They have the same faults, and other users
+// (team_test.go). These write files front to back with many calls in flight, and save them in place
+// (writer_test.go, writeback_test.go). A Go program appends with deadlines (appender_test.go). Each
+// run checks that
 //   - a failed job leaves a prefix of what it wrote, and can go on from there when there is space;
 //   - a job fails only at the limit, and with that limit's error;
 //   - what a truncation frees can be written again;

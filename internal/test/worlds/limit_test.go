@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 )
@@ -25,22 +26,28 @@ const (
 	filesLimit  limitKind = "the number of files"
 	userQuota   limitKind = "a user's quota"
 	exportQuota limitKind = "an export's quota"
+	dirQuota    limitKind = "a directory's quota"
 
 	bytesPerFile = 64 << 10 // turns space into a number of files
+	distantBytes = 1 << 40  // a quota that nobody meets
 )
 
 // limitKinds has the size most often, because snapshots count only for that.
-var limitKinds = []limitKind{sizeLimit, sizeLimit, sizeLimit, filesLimit, userQuota, exportQuota}
+var limitKinds = []limitKind{
+	sizeLimit, sizeLimit, sizeLimit, sizeLimit, sizeLimit,
+	filesLimit, userQuota, exportQuota, dirQuota, dirQuota,
+}
 
 // limit is the one limit that a world's users meet. Nothing else may change the use while it is set.
 type limit struct {
 	kind     limitKind
 	operator *operator
 	export   string // the path of the users' export
+	home     string // the path of the users' directory
 	most     uint64 // the use at which changes are refused, in bytes or files
 }
 
-func (l *limit) isQuota() bool { return l.kind == userQuota || l.kind == exportQuota }
+func (l *limit) isQuota() bool { return l.kind != sizeLimit && l.kind != filesLimit }
 
 // refuses reports whether an error of NFS or of the Go package is the one that the limit causes.
 func (l *limit) refuses(err error) bool {
@@ -55,6 +62,9 @@ func (l *limit) refusesWrite(err error) bool { return l.kind != filesLimit && l.
 
 // use returns how much counts for the limit, and the version that the next command must name.
 func (l *limit) use(ctx context.Context) (used, version uint64, err error) {
+	if l.kind == dirQuota {
+		return l.dirUse(ctx)
+	}
 	if l.isQuota() {
 		return l.quotaUse(ctx)
 	}
@@ -84,6 +94,17 @@ func (l *limit) quotaUse(ctx context.Context) (used, version uint64, err error) 
 	return used, now.Version, nil
 }
 
+func (l *limit) dirUse(ctx context.Context) (used, version uint64, err error) {
+	now, err := world.Call[*fsop.ListDirQuotasResult](ctx, l.operator.client, &fsop.ListDirQuotas{Path: l.home})
+	if err != nil {
+		return 0, 0, err
+	}
+	if len(now.Dirs) > 0 {
+		used = now.Dirs[0].Bytes
+	}
+	return used, now.Version, nil
+}
+
 // leave sets the limit so that about so many bytes are free, at least one.
 func (l *limit) leave(ctx context.Context, space int) error {
 	used, version, err := l.use(ctx)
@@ -99,6 +120,10 @@ func (l *limit) leave(ctx context.Context, space int) error {
 		return l.operator.setSettings(ctx, &fsstate.SettingsOrder{Replaces: version, MaxInodes: l.most})
 	case userQuota:
 		return l.operator.setQuota(ctx, &fsstate.QuotaOrder{Replaces: version, Users: []fsstate.UserQuota{{UID: teamUID, MaxBytes: l.most}}})
+	case dirQuota:
+		// Distant quotas of the subdirectories come and go, which must not change the sum.
+		quota := fsop.DirQuota{Path: l.home, MaxBytes: l.most, EachBytes: version / 2 % 2 * distantBytes}
+		return l.operator.setDirQuota(ctx, &fsop.DirQuotaOrder{Replaces: version, Dirs: []fsop.DirQuota{quota}})
 	default:
 		return l.operator.setQuota(ctx, &fsstate.QuotaOrder{Replaces: version, Exports: []fsstate.ExportQuota{{Path: l.export, MaxBytes: l.most}}})
 	}

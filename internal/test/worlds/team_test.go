@@ -89,7 +89,7 @@ func (w *life) runAtLimit(rng *rand.Rand, met *limitCounts, hits *hits) {
 // newTeam gives the mounts to the team's user, takes a snapshot, and sets a distant limit.
 func (w *life) newTeam(c *clerk, rng *rand.Rand, met *limitCounts) *team {
 	ctx, exports := w.Context(), w.layout.exports
-	l := &limit{kind: limitKinds[rng.IntN(len(limitKinds))], operator: c.operator, export: exports[len(exports)-1].Path}
+	l := &limit{kind: limitKinds[rng.IntN(len(limitKinds))], operator: c.operator, export: exports[len(exports)-1].Path, home: w.layout.home}
 	w.Tracef("the limit is %s", l.kind)
 	for _, dir := range append([]string{"."}, c.live...) {
 		w.Must(w.mounts[0].chmod(ctx, dir, 0o777))
