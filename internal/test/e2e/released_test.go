@@ -19,7 +19,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/zstd"
 
-	"bfsd/fsstate"
 	"bfsd/internal/admin/membership"
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/test/harness"
@@ -334,14 +333,17 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
 	if r.commit == lastRelease || tier.Third() { // they double the test's time
-		r.compareRestores(t, &cluster{Site: s, dir: dir}, c, root)
+		u := &cluster{Site: s, dir: dir}
+		u.awaitNewestLevel()
+		u.bfsd("quota set --dir /docs --bytes 1GiB")
+		r.compareRestores(t, u, c, root)
+		u.quotaEqualsDu("/docs")
 	}
 }
 
 // compareRestores returns to each of the release's snapshots, and then undoes that.
 func (r release) compareRestores(t *testing.T, u *cluster, c *nfsclient.Client, root nfs3.FH) {
 	t.Helper()
-	harness.Await(t, "the new rules", func() bool { return fsstate.Rules(u.inForce()[0]).KnowRestore() }, func() string { return fmt.Sprint(u.inForce()) })
 	undo := undoName.FindString(u.bfsd("snapshot restore first"))
 	r.compareFiles(t, c, root, "listing-first.txt")
 	for _, to := range [][2]string{{"second", "listing-second.txt"}, {undo, "listing.txt"}} {

@@ -15,7 +15,7 @@ import (
 // A cluster of the last release is upgraded one replica at a time, then the gateway, while a kernel
 // client copies trees and writes scattered pages without errors. Two more gateways, one of each release, stay as they are and share a
 // file. One replica also goes back. A release that has dropped the old protocol versions is refused;
-// both sides log why, and the others go on.
+// both sides log why, and the others go on. Quotas hold throughout.
 func TestRollingUpgrade(t *testing.T) {
 	tier.Check(t)
 	takeTurn(t)
@@ -46,6 +46,7 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	guest := u.Guest()
 	mnt := u.Mount(guest, harness.Port)
 	harness.RunScript(t, guest, "echo old >"+mnt+"/note")
+	quotas := u.limitBeforeUpgrade(guest, mnt)
 	u.bfsd("snapshot create first")
 	load := startCopies(u.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "copy", rest())
 	pages := startScattering(u.Site, guest, mnt+"/pages", rest())
@@ -55,12 +56,14 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 			for _, program := range []string{old, next} {
 				u.restartAs(program, 0)
 				u.wait(0)
+				says(t, u.exits(1, "quota set --dir /copy1 --bytes 1GiB"), "upgrade the others first")
 				load.held(pair.takeTurns)
 			}
 		}
 		u.restartAs(next, i)
 		u.wait(i)
 		load.held(pair.takeTurns)
+		quotas.checkUnchanged()
 		u.bfsd("snapshot create meanwhile")
 		harness.RunScript(t, guest, fmt.Sprintf("echo %d >%s/note", i, mnt))
 		load.awaitRounds(1)
@@ -70,6 +73,7 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 		}
 	}
 	u.awaitNewestLevel()
+	quotas.limitDirectory("/copy1") // through a gateway of the earlier release
 	load.awaitRounds(1)
 	u.gateway.Stop()
 	u.startGateway(config.FirstGateway) // of the new release
@@ -77,6 +81,7 @@ func rollingUpgradeFrom(t *testing.T, commit string) {
 	pages.stop()
 	n := load.stop()
 	load.compare()
+	quotas.checkSums()
 	t.Logf("%d copies of %s during the upgrade, without an error", n, load.tree)
 	if out := harness.RunScript(t, guest, "cat "+mnt+"/.snapshot/first/note"); out != "old\n" {
 		t.Errorf("after the upgrade the snapshot has %q", out)
