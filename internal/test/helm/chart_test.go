@@ -112,7 +112,8 @@ func TestChartHasAClassForEachSize(t *testing.T) {
 		for _, match := range field.FindAllStringSubmatch(d.run(template+"--show-only templates/storageclass.yaml --set '"+set+"'"), -1) {
 			got = append(got, strings.Trim(match[1], `"`))
 		}
-		if want = "bfsd-mount-options " + want; strings.Join(got, " ") != want {
+		want = "bfsd-mount-options " + want
+		if strings.Join(got, " ") != want {
 			t.Errorf("with %s the manifests have %q, want %q", values, got, want)
 		}
 	}
