@@ -51,6 +51,7 @@ func TestAClusterIsInstalledDrainedAndUpgraded(t *testing.T) {
 	kit.Must(t, err)
 
 	operate(k)
+	sizeVolumes(k)
 	changeReplicas(k)
 	drain(k, node)
 	upgrade(k) // without the replicas' Secrets
