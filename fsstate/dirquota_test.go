@@ -177,6 +177,18 @@ func TestDirQuotas_replacingOpenFilesFromOutsideIsBounded(t *testing.T) {
 	}
 }
 
+func TestDirQuotas_noFileAboveTheLimitReplacesAnOpenOne(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	in := w.mkdirAll("/q")
+	w.limitDirs(fsop.DirQuota{Path: "/q", MaxBytes: roomFor(4)})
+	w.fileOfPages(in, "f", 4)
+	w.fileOfPages(w.root(), "same", 4)
+	w.fileOfPages(w.root(), "larger", 5)
+	must[Result](w, alice, &Rename{FromDir: in, FromName: "f", ToDir: in, ToName: fmt.Sprintf(".nfs%024x", 1)})
+	w.refuses(alice, EDQUOT, &Rename{FromDir: w.root(), FromName: "larger", ToDir: in, ToName: "f"})
+	must[Result](w, alice, &Rename{FromDir: w.root(), FromName: "same", ToDir: in, ToName: "f"})
+}
+
 func TestDirQuotas_removedFilesCannotEscape(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	var open []Handle

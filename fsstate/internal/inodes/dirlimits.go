@@ -163,7 +163,8 @@ func (v View) admits(q *Quota, m *Move) bool {
 	case m.Refills:
 		// A refusal would cost the user the old file, which still counts under its hidden name. That
 		// name may stay, so only a bound on the excess keeps this from being repeated without end.
-		return !Exceeds(0, q.Bytes/2, q.BytesMax) && !Exceeds(0, q.Files/2, q.FilesMax)
+		// A file that exceeds the limit by itself could never fit.
+		return !Exceeds(0, max(bytes, q.Bytes/2), q.BytesMax) && !Exceeds(0, q.Files/2, q.FilesMax)
 	case old == nil:
 		bytes += EntryCharge(m.Name)
 	case old.Nlink == 1 && v.isCountedFor(old.Ino, q.Dir):
