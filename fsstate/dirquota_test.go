@@ -276,7 +276,7 @@ func TestDirQuotas_canChangePlacesDuringACount(t *testing.T) {
 
 // Each directory is older than the one above it, so the count meets the deepest first.
 func TestDirQuotas_countTreesOfAnyDepth(t *testing.T) {
-	tier.Long(t)
+	tier.Check(t)
 	const depth = posix.RenameDepthMax + 100
 	w := newSnapshotWorld(t, Config{})
 	root := w.root()
