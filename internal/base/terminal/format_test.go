@@ -1,0 +1,34 @@
+package terminal
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestCountsAgreeWithTheirNouns(t *testing.T) {
+	for want, got := range map[string]string{
+		"0 files":               Count(0, "file"),
+		"1 file":                Count(uint64(1), "file"),
+		"2 directories":         Count(2, "directory"),
+		"2 batches":             Count(2, "batch"),
+		"2 gateways":            Count(2, "gateway"),
+		"12000 older snapshots": Count(12000, "older snapshot"),
+		"4294967297 hard links": Count(uint64(1<<32+1), "hard link"),
+	} {
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestACellCannotForgeColumnsOrRows(t *testing.T) {
+	var out strings.Builder
+	table := NewTable(&out, "name", "in use")
+	table.Row("a\tb\nc\x1b\f", 7)
+	if err := table.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	if want := "NAME     IN USE\na?b?c??  7\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
+	}
+}
