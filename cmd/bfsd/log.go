@@ -36,24 +36,13 @@ type logCmd struct {
 func (logCmd) Help() string {
 	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the machine and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup.
 
-  bfsd log /home/ann --since 2h
-  bfsd log --summary --since 1d`
+  bfsd audit log /home/ann --since 2h
+  bfsd audit log --summary --since 1d`
 }
 
 func (c logCmd) checkFlags() error {
 	_, err := c.query()
 	return err
-}
-
-// clusterPath cleans a path that may be empty.
-func clusterPath(text string) (string, error) {
-	if text == "" {
-		return "", nil
-	}
-	if !path.IsAbs(text) {
-		return "", fmt.Errorf("%q: give the path from the cluster's root, such as /home/ann", text)
-	}
-	return path.Clean(text), nil
 }
 
 func (c logCmd) query() (q audit.Query, err error) {

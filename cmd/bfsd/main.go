@@ -37,7 +37,7 @@ type cli struct {
 	Wait    waitCmd    `cmd:"" group:"inspect" help:"Wait until replicas are up and have caught up, for scripts that restart them one by one."`
 	Du      duCmd      `cmd:"" group:"inspect" help:"Show which directories or users take the space, also in snapshots."`
 	Top     topCmd     `cmd:"" group:"inspect" help:"Show which machines keep the cluster busy."`
-	Log     logCmd     `cmd:"" group:"inspect" help:"Show who has changed which files, and when."`
+	Audit   auditCmd   `cmd:"" group:"inspect" help:"Show who has changed which files, and when; set what the audit log keeps."`
 	Lock    lockCmd    `cmd:"" group:"inspect" help:"Show the locks on files."`
 	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
 	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
@@ -53,7 +53,6 @@ type cli struct {
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
 	Machine      machineCmd      `cmd:"" group:"limit" help:"Admit or revoke a machine that mounts with TLS and has no gateway."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and directories may hold."`
-	LogPolicy    logPolicyCmd    `cmd:"" group:"limit" help:"Show or change whether the cluster records changes, and for how long."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 
 	Member memberCmd `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
@@ -63,6 +62,10 @@ type cli struct {
 	Bench benchCmd `cmd:"" group:"test" help:"Run the Andrew benchmark in mounted directories, and compare them."`
 	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`
 	Sim   simCmd   `cmd:"" group:"test" help:"Test simulated clusters under faults, each reproducible from a seed."`
+
+	// Earlier releases had these names.
+	Log       logCmd       `cmd:"" hidden:"" help:"The former name of bfsd audit log."`
+	LogPolicy logPolicyCmd `cmd:"" hidden:"" help:"The former name of bfsd audit policy."`
 
 	ShowVersion kong.VersionFlag `name:"version" help:"Print the version and build."`
 	LogLevel    slog.Level       `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`
