@@ -114,7 +114,7 @@ func TestAnAdministratorsFirstDay(t *testing.T) {
 			out = typeIn(t, "quota list", exit.OK)
 			return strings.Contains(out, "connection refused")
 		}, func() string { return out })
-		if !strings.Contains(out, "bfsd: no link to replica 3 at ") || strings.Contains(out, "level=") || strings.Contains(out, "dial tcp") {
+		if !strings.Contains(out, "bfsd: no connection to replica 3 at ") || strings.Contains(out, "level=") || strings.Contains(out, "dial tcp") {
 			t.Error(out)
 		}
 	})

@@ -115,7 +115,7 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 }
 
 type limitFlags struct {
-	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. Each replica needs at least 1.2 GiB of memory, and a disk somewhat larger than this size (default: what fits into half of this machine's free disk space, which bfsd up divides among its replicas, but at least 4 GiB if that fits into memory; with durability memory, never more than that)."`
+	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. Each replica needs ${memory}, and a disk somewhat larger than this size (default: what fits into half of this machine's free disk space, which bfsd up divides among its replicas, but at least 4 GiB if that fits into memory; with durability memory, never more than that)."`
 	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 

@@ -22,6 +22,7 @@ import (
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/server/profiles"
 )
 
@@ -92,7 +93,7 @@ type process struct {
 }
 
 // tell tells the user why a command has not ended yet.
-func (p *process) tell(reason string) { fmt.Fprintf(p.stderr, "bfsd: %s\n", reason) }
+func (p *process) tell(reason string) { fmt.Fprintf(p.stderr, "bfsd: %s\n", terminal.Reword(reason)) }
 
 func (p *process) printJSON(v any) error {
 	enc := json.NewEncoder(p.stdout)
@@ -165,7 +166,7 @@ func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int
 		kong.Name("bfsd"),
 		kong.Description("bfsd serves one NFS file system from 3f+1 replicas. Up to f of them may crash, lie or be owned by an attacker, and users notice nothing.\n\nStart here: bfsd up"),
 		kong.Writers(stdout, stderr),
-		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles), "version": versionLine()},
+		kong.Vars{"config": clusterdir.FindConfig(), "maxfiles": strconv.Itoa(defaultFiles), "memory": sizing.MemoryHelp(), "version": versionLine()},
 		kong.Exit(func(code int) { exited = code }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 110}),
 		commandGroups,
@@ -214,11 +215,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 	}
 	warnOfRepeats(p, c.Context)
 	if err := c.dispatch(p); err != nil {
-		text := err.Error()
-		if ctx.Err() != nil {
-			text = strings.ReplaceAll(text, context.Canceled.Error(), "interrupted")
-		}
-		fmt.Fprintf(stderr, "bfsd %s: %s\n", commandName(c.Context), terminal.Visible(text))
+		fmt.Fprintf(stderr, "bfsd %s: %s\n", commandName(c.Context), terminal.Visible(terminal.ErrorText(err)))
 		return exit.Code(err)
 	}
 	return exit.OK

@@ -32,3 +32,14 @@ func TestACellCannotForgeColumnsOrRows(t *testing.T) {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
+
+func TestASizeNeverReachesTheNextUnit(t *testing.T) {
+	for n, want := range map[uint64]string{
+		0: "0 bytes", 1: "1 byte", 1023: "1023 bytes", 1024: "1.0 KiB",
+		1<<20 - 52: "1023.9 KiB", 1<<20 - 51: "1.0 MiB", 1<<30 - 1: "1.0 GiB", 1<<64 - 1: "16.0 EiB",
+	} {
+		if got := Size(n); got != want {
+			t.Errorf("%d bytes are %q, want %q", n, got, want)
+		}
+	}
+}

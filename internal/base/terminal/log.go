@@ -51,15 +51,12 @@ func (h warnings) Handle(_ context.Context, r slog.Record) error {
 	}
 	switch {
 	case values["peer"] != "" && values["addr"] != "" && values["err"] != "":
-		reason := values["err"]
-		if strings.Contains(reason, "dial tcp") { // only its end says more than the address
-			reason = strings.TrimSpace(reason[strings.LastIndex(reason, ":")+1:])
-		}
-		h.say(fmt.Sprintf("no link to %s at %s: %s; bfsd doctor says what to do", values["peer"], values["addr"], reason))
+		reason := networkReason(values["err"])
+		h.say(fmt.Sprintf("no connection to %s at %s: %s; bfsd doctor says what to do", values["peer"], values["addr"], reason))
 	case values["slot"] != "" && values["waited"] != "":
 		h.say("still waiting for enough replicas to answer; bfsd status shows which are up")
 	case len(details) > 0:
-		h.say(fmt.Sprintf("%s (%s)", r.Message, strings.Join(details, ", ")))
+		h.say(fmt.Sprintf("%s (%s)", r.Message, Reword(strings.Join(details, ", "))))
 	default:
 		h.say(r.Message)
 	}

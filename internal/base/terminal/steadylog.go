@@ -49,7 +49,7 @@ func (l *SteadyLog) Write(p []byte) (int, error) {
 func (l *SteadyLog) run() {
 	for next := range l.queue {
 		if n := l.lost.Swap(0); n > 0 {
-			_, _ = fmt.Fprintf(l.out, "bfsd: %d messages were dropped here: the log was not read fast enough\n", n)
+			_, _ = fmt.Fprintf(l.out, "bfsd: dropped %s here: the log was not read fast enough\n", Count(n, "message"))
 		}
 		if next.written != nil {
 			close(next.written)

@@ -12,10 +12,10 @@ import (
 func Size(n uint64) string {
 	const unit = 1024
 	if n < unit {
-		return fmt.Sprintf("%d bytes", n)
+		return Count(n, "byte")
 	}
 	value, units := float64(n)/unit, "KMGTPE"
-	for value >= unit && len(units) > 1 {
+	for value >= unit-0.05 && len(units) > 1 { // it would be rounded to 1024.0
 		value, units = value/unit, units[1:]
 	}
 	return fmt.Sprintf("%.1f %ciB", value, units[0])

@@ -74,6 +74,12 @@ func NeedsOf(cluster *config.Cluster, size uint64, replicas int) string {
 	return says
 }
 
+// MemoryHelp says how the memory that NeedsOf names for one replica depends on the size.
+func MemoryHelp() string {
+	memory := func(size uint64) string { return terminal.Size(memoryLeast(size, 1, config.Disk)) }
+	return fmt.Sprintf("at least %s of memory (%s for a size of 1 GiB, %s for 1 TiB)", memory(1), memory(1<<30), memory(1<<40))
+}
+
 // sizeFor is the largest file system, up to defaultSize, that replicas on one machine can hold in
 // its memory.
 func sizeFor(memory uint64, replicas int) uint64 {

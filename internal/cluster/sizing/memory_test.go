@@ -49,3 +49,14 @@ func TestReplicasOnLoopbackShareTheMemory(t *testing.T) {
 		}
 	}
 }
+
+// The help must not name a minimum that init and resize then undercut.
+func TestTheHelpNamesTheMemoryThatResizeDoes(t *testing.T) {
+	cluster := &config.Cluster{Durability: config.Disk, Tunables: config.DefaultTunables()}
+	for _, size := range []uint64{1, 1 << 30, 1 << 40} {
+		memory, _, _ := strings.Cut(NeedsOf(cluster, size, 1), " of memory")
+		if !strings.Contains(MemoryHelp(), memory) {
+			t.Errorf("%d bytes need %s, but the help says %q", size, memory, MemoryHelp())
+		}
+	}
+}
