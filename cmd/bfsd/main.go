@@ -43,6 +43,8 @@ type cli struct {
 	Fsck    fsckCmd    `cmd:"" group:"inspect" help:"Check the file system in a stopped replica's last checkpoint, or in a mirror."`
 	Version versionCmd `cmd:"" group:"inspect" help:"Print the version and build."`
 
+	Completion completionCmd `cmd:"" group:"inspect" help:"Print a script that completes commands and flags in bash, zsh or fish."`
+
 	Put      putCmd      `cmd:"" group:"protect" help:"Copy a local tree, or a mount of another server, into a running cluster."`
 	Snapshot snapshotCmd `cmd:"" group:"protect" help:"Take, list and delete snapshots of the files, or change their schedule."`
 	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`

@@ -24,9 +24,9 @@ import (
 func TestPackagesHoldAWorkingProgram(t *testing.T) {
 	tier.Long(t)
 	out := buildPackages(t)
-	for _, tt := range []struct{ pattern, prefix, program string }{
-		{"*.deb", "usr", "/usr/bin/bfsd"},
-		{"*.tar.gz", "local", "bfsd"}, // unpacked below /usr/local or /usr
+	for _, tt := range []struct{ pattern, prefix, program, zshDir string }{
+		{"*.deb", "usr", "/usr/bin/bfsd", "vendor-completions"},
+		{"*.tar.gz", "local", "bfsd", "site-functions"}, // unpacked below /usr/local or /usr
 	} {
 		t.Run(tt.pattern, func(t *testing.T) {
 			archive := onlyFile(t, out, tt.pattern)
@@ -40,7 +40,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			}
 			prefix := onlyFile(t, root, tt.prefix)
 			for _, file := range []string{
-				"lib/systemd/system/bfsd-replica@.service", "share/man/man1/bfsd-up.1.gz", "share/bash-completion/completions/bfsd", "share/doc/bfsd/examples/cluster.toml",
+				"lib/systemd/system/bfsd-replica@.service", "share/man/man1/bfsd-up.1.gz", "share/doc/bfsd/examples/cluster.toml",
 				"lib/systemd/system/bfsd-gateway.service.wants/bfsd-shutdown.service", "lib/systemd/system/bfsd-mirror.service",
 				"share/bfsd/install", "share/bfsd/prometheus/prometheus.yml", "share/doc/bfsd/deploy/prometheus/alerts.yml", "share/doc/bfsd/deploy/grafana/bfsd.json",
 			} {
@@ -56,6 +56,7 @@ func TestPackagesHoldAWorkingProgram(t *testing.T) {
 			}
 			checkLinks(t, strings.Fields(outputOf(t, "find", prefix, "-name", "*.md")))
 			checkManual(t, prefix)
+			checkInstalledCompletion(t, prefix, tt.zshDir)
 			useCluster(t, filepath.Join(prefix, "bin/bfsd"))
 		})
 	}
@@ -95,21 +96,6 @@ func checkManual(t *testing.T, prefix string) {
 					t.Errorf("the page bfsd-%s lacks %s of %v", name, flag, words)
 				}
 			}
-		}
-	}
-}
-
-func TestCompletionKnowsTheCommandsOfGroups(t *testing.T) {
-	const script = `. ` + deployDir + `package/completion.bash
-bfsd() { "$0" "$@"; }
-COMP_WORDS=(bfsd $1); COMP_CWORD=$((${#COMP_WORDS[@]} - 1))
-_bfsd; echo "${COMPREPLY[*]}"`
-	for typed, want := range map[string]string{
-		"sna": "snapshot", "snapshot res": "restore", "export-policy c": "close convert", "snapshot delete --dry": "--dry-run",
-		"mi": "mirror", "mirror --ev": "--every", "fsck --mi": "--mirror",
-	} {
-		if got := outputOf(t, "bash", "-c", script, testbin.Bfsd(t), typed); got != want+"\n" {
-			t.Errorf("bfsd %s is completed with %q, want %s", typed, got, want)
 		}
 	}
 }
