@@ -38,3 +38,17 @@ func buildInfo() prometheus.Collector {
 		ConstLabels: prometheus.Labels{"version": release, "revision": revision(), "goversion": runtime.Version()},
 	}, func() float64 { return 1 })
 }
+
+type versionCmd struct {
+	JSON bool `name:"json" help:"Print one JSON object instead of a line."`
+}
+
+func (c versionCmd) Run(p *process) error {
+	if c.JSON {
+		return p.printJSON(map[string]string{
+			"version": release, "revision": revision(), "go_version": runtime.Version(), "protocol": fmt.Sprint(transport.Spoken()),
+		})
+	}
+	_, err := fmt.Fprintln(p.stdout, versionLine())
+	return err
+}

@@ -10,6 +10,19 @@ import (
 	"bfsd/internal/base/exit"
 )
 
+// yesFlag belongs to each command whose change cannot be undone.
+type yesFlag struct {
+	Yes bool `help:"Do not ask for confirmation. Without a terminal, the command never asks."`
+}
+
+// ask is confirm, unless --yes has answered.
+func (f yesFlag) ask(p *process, effect string) error {
+	if f.Yes {
+		return nil
+	}
+	return p.confirm(effect)
+}
+
 // confirm tells a person at a terminal what a command would do, and fails unless they agree.
 // Scripts are not asked.
 func (p *process) confirm(effect string) error {

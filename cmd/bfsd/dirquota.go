@@ -5,11 +5,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
-	"text/tabwriter"
-
-	"github.com/dustin/go-humanize/english"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
@@ -80,28 +78,34 @@ func (l quotaLimits) texts() (bytes, files string) {
 // printDirQuotas prints what some directories hold and may hold, and then their limits for each
 // subdirectory. Paths come last, so that a long one widens no column.
 func printDirQuotas(p *process, list []dirQuota) error {
+	if len(list) == 0 {
+		return nil
+	}
 	out := bufio.NewWriter(p.stdout)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	for i, d := range list {
-		if i == 0 {
-			fmt.Fprintln(w, "used\tbytes\tat most\tfiles\tat most\tdirectory")
-		}
+	table := terminal.NewTable(out, "used", "bytes", "at most", "inodes", "at most", "directory")
+	for _, d := range list {
 		used := "-"
 		if d.percent() >= 0 {
 			used = fmt.Sprintf("%d %%", uint64(d.percent()))
 		}
 		bytesMax, filesMax := d.texts()
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", used, terminal.Size(d.Bytes), bytesMax, d.Files, filesMax, d.name())
+		table.Row(used, terminal.Size(d.Bytes), bytesMax, d.Files, filesMax, d.name())
 	}
-	header := "\nbytes at most\tfiles at most\teach subdirectory of\n"
-	for _, d := range list {
-		if d.Each != (quotaLimits{}) {
-			bytesMax, filesMax := d.Each.texts()
-			fmt.Fprintf(w, "%s%s\t%s\t%s\n", header, bytesMax, filesMax, d.name())
-			header = ""
-		}
+	return errors.Join(table.Flush(), printEachQuotas(out, list), out.Flush())
+}
+
+func printEachQuotas(out io.Writer, list []dirQuota) error {
+	parents := slices.DeleteFunc(slices.Clone(list), func(d dirQuota) bool { return d.Each == quotaLimits{} })
+	if len(parents) == 0 {
+		return nil
 	}
-	return errors.Join(w.Flush(), out.Flush())
+	fmt.Fprintln(out)
+	table := terminal.NewTable(out, "bytes at most", "inodes at most", "each subdirectory of")
+	for _, d := range parents {
+		bytesMax, filesMax := d.Each.texts()
+		table.Row(bytesMax, filesMax, d.name())
+	}
+	return table.Flush()
 }
 
 const stillCounting = "the files that exist are still being counted: sums of directories may be too small, and their limits apply to what is counted"
@@ -184,6 +188,9 @@ func (c quotaSetCmd) setDirs(p *process) error {
 	if err != nil {
 		return exit.With(exit.Usage, err)
 	}
+	if len(c.Each) > 0 && (c.Bytes == "default" || c.Files == "default") {
+		p.tell("WARNING: --each has no default above it, so default ends its limit, as none does")
+	}
 	o, err := c.open(p)
 	if err != nil {
 		return err
@@ -216,7 +223,7 @@ func warnOfFullSubdirs(p *process, o *operator.Operator, parents []string) error
 	for _, parent := range parents {
 		if n := over[parent]; n > 0 {
 			p.tell(fmt.Sprintf("WARNING: users can add nothing to %s above the limit. To list the fullest first: bfsd quota show --dir %s",
-				english.Plural(n, "subdirectory", "subdirectories"), shownPath(parent)))
+				terminal.Count(n, "subdirectory"), shownPath(parent)))
 		}
 	}
 	return nil

@@ -31,14 +31,14 @@ var sampleDirs = []fsop.DirUse{
 func TestQuotasOfDirectoriesArePrintedFullestFirst(t *testing.T) {
 	var out bytes.Buffer
 	kit.Must(t, printDirQuotas(&process{stdout: &out}, describeDirQuotas(sampleDirs)))
-	const want = `used   bytes       at most   files  at most   directory
-120 %  0 bytes     1.0 MiB   12     10        $'/\x1b\x09\xff'
-99 %   1024.0 MiB  1.0 GiB   4      no limit  '/v/a b'
-0 %    0 bytes     no limit  1      1000      …inode-5
--      3.0 GiB     no limit  99     no limit  /v
+	const want = `USED   BYTES    AT MOST   INODES  AT MOST   DIRECTORY
+120 %  0 bytes  1.0 MiB   12      10        $'/\x1b\x09\xff'
+99 %   1.0 GiB  1.0 GiB   4       no limit  '/v/a b'
+0 %    0 bytes  no limit  1       1000      …inode-5
+-      3.0 GiB  no limit  99      no limit  /v
 
-bytes at most  files at most  each subdirectory of
-1.0 GiB        no limit       /v
+BYTES AT MOST  INODES AT MOST  EACH SUBDIRECTORY OF
+1.0 GiB        no limit        /v
 `
 	if out.String() != want {
 		t.Errorf("the tables are\n%s", &out)
@@ -164,7 +164,7 @@ func (c *quotaCluster) plantQuotas() {
 	c.mkdir(volumes, "grown")
 	c.mkdir(c.mkdir(volumes, "old"), "inside")
 	c.says("quota set --dir /secret-project/ --files 5", exit.OK, "20 % 0 bytes no limit 1 5 /secret-project")
-	c.says("quota set --each /volumes --files 3", exit.OK, "each subdirectory of no limit 3 /volumes")
+	c.says("quota set --each /volumes --files 3", exit.OK, "EACH SUBDIRECTORY OF no limit 3 /volumes")
 	c.says("quota set --dir /volumes/grown --files 4", exit.OK, "1 4 /volumes/grown")
 	c.takes("volumes/old", 1)
 }

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 type doctorCmd struct {
@@ -16,7 +17,7 @@ type doctorCmd struct {
 	Dir     string        `placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	JSON    bool          `name:"json" help:"Print one JSON object instead of text."`
 	Codes   bool          `help:"Begin each line of a finding with its stable code, or - if it has none."`
-	Timeout time.Duration `default:"2s" help:"How long to wait for each answer."`
+	Timeout time.Duration `default:"2s" help:"How long to wait for each answer (${default})."`
 	keyFlags
 }
 
@@ -64,12 +65,12 @@ func bySeverity(findings []doctor.Finding) map[doctor.Severity]int {
 
 func printCounts(p *process, findings []doctor.Finding) {
 	count := bySeverity(findings)
-	fmt.Fprintf(p.stdout, "\n%d wrong, %d warnings, %d ok\n", count[doctor.Wrong], count[doctor.Warning], count[doctor.Fine])
+	fmt.Fprintf(p.stdout, "\n%d wrong, %s, %d ok\n", count[doctor.Wrong], terminal.Count(count[doctor.Warning], "warning"), count[doctor.Fine])
 }
 
 func failedChecks(findings []doctor.Finding) error {
 	if n := bySeverity(findings)[doctor.Wrong]; n > 0 {
-		return exit.With(exit.Unwell, fmt.Errorf("%d of %d checks failed", n, len(findings)))
+		return exit.With(exit.Unwell, fmt.Errorf("%d of %s failed", n, terminal.Count(len(findings), "check")))
 	}
 	return nil
 }

@@ -15,8 +15,8 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 	for _, line := range []string{
 		"export --output backup --snapshot", "export --output backup --stopped 0 --dir", "export --output", "import backup --check --trust",
 		"replica --id 0 --dir", "fsck --id 0 --dir", "doctor --id 0 --dir", "up --dir", "init --dir cluster --replace 1 --hosts",
-		"gateway --nfs", "gateway --netns", "plain --nfs", "quota set --default --files 9 --bytes", "quota set --default --bytes 1GiB --files",
-		"quota set --files 9 --dir", "quota set --files 9 --each", "quota show --dir",
+		"gateway --nfs", "gateway --netns", "plain --nfs", "quota set --default --max-files 9 --max-bytes", "quota set --default --max-bytes 1GiB --max-files",
+		"quota set --max-files 9 --dir", "quota set --max-files 9 --each", "quota show --dir",
 		"log --user", "log --gateway a --gateway", "gateway add", "gateway remove", "key replace --member", "key make --number 1 --out key --member",
 		"mirror --dir", "fsck --mirror", "fsck --mirror m --trust", "export --output backup --mirror", "export --output backup --mirror m --trust",
 	} {

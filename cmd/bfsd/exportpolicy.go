@@ -10,6 +10,7 @@ import (
 
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
@@ -23,7 +24,7 @@ type exportPolicyCmd struct {
 }
 
 func (exportPolicyCmd) Help() string {
-	return `The policy is part of the replicated state. Every replica checks every operation against it, so even a compromised gateway or replica front end can do no more than its key allows. A change is an ordered operation signed with an operator's key (operator-ID/key, made by bfsd init), and takes effect at all replicas at once.
+	return `The policy is part of the replicated state. Every replica checks every operation against it, so even a compromised gateway or replica front end can do no more than its key allows. A change is signed with an operator's key (operator-ID/key, made by bfsd init), and takes effect at all replicas at once.
 
   bfsd export-policy show --config cluster.toml > policy.toml
   # edit policy.toml
@@ -65,10 +66,7 @@ type exportPolicyShowCmd struct {
 }
 
 func (c exportPolicyShowCmd) operate(p *process, o *operator.Operator) error {
-	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
-		return err
-	}
-	policy, err := o.NamedExports()
+	policy, err := namedPolicy(o)
 	if err != nil {
 		return err
 	}
@@ -84,6 +82,14 @@ func (c exportPolicyShowCmd) operate(p *process, o *operator.Operator) error {
 	}
 	_, err = p.stdout.Write(data)
 	return err
+}
+
+// namedPolicy returns the export policy in force, with the names of front ends and client hosts.
+func namedPolicy(o *operator.Operator) (*config.ExportPolicy, error) {
+	if _, err := o.Clients(); err != nil { // the names in cluster.toml may be outdated
+		return nil, err
+	}
+	return o.NamedExports()
 }
 
 // policyAsJSON spells out the defaults, except that an empty list stands for all.
@@ -103,11 +109,11 @@ func policyAsJSON(policy *config.ExportPolicy) map[string]any {
 type exportPolicySetCmd struct {
 	operatorFlags
 	File string `arg:"" placeholder:"FILE" help:"The new policy; - is standard input. Its version must be that of the policy in force."`
-	Open bool   `help:"Accept that clients get more rights because an export was removed or narrowed, and another one applies to them."`
+	Open bool   `name:"force" aliases:"open" help:"Accept that clients get more rights because an export was removed or narrowed, and another one applies to them."`
 }
 
 func (exportPolicySetCmd) Help() string {
-	return `Without an [[export]] of its own, a directory belongs to the exported one above it, whose clients can then use it. So the command refuses a policy that opens a directory only by what it leaves out. Close the directory with front_ends = ["(none)"] instead, or add --open if its clients should have these rights.`
+	return `Without an [[export]] of its own, a directory belongs to the exported one above it, whose clients can then use it. So the command refuses a policy that opens a directory only by what it leaves out. Close the directory with front_ends = ["(none)"] instead, or add --force if its clients should have these rights.`
 }
 
 func (c exportPolicySetCmd) operate(p *process, o *operator.Operator) error {
@@ -137,7 +143,7 @@ func (c exportPolicySetCmd) operate(p *process, o *operator.Operator) error {
 const nothingExported = "nothing is exported: all files are inaccessible"
 
 func printPolicy(p *process, version uint64, exports int) {
-	fmt.Fprintf(p.stdout, "export policy %d is in force: %d exports\n", version, exports)
+	fmt.Fprintf(p.stdout, "export policy %d is in force: %s\n", version, terminal.Count(exports, "export"))
 	if exports == 0 {
 		fmt.Fprintln(p.stderr, nothingExported)
 	}
@@ -160,19 +166,19 @@ func readPolicyFile(path string) ([]byte, error) {
 		return nil, fmt.Errorf("reading the export policy: %w", err)
 	}
 	if len(data) > policyFileMax {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, policyFileMax)
+		return nil, fmt.Errorf("%s is larger than %s", path, terminal.Size(policyFileMax))
 	}
 	return data, nil
 }
 
 type exportPolicyCloseCmd struct {
 	operatorFlags
-	Machines []string `placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas, such as 10.0.0.0/8 (default: none)."`
-	FrontEnd string   `placeholder:"NAME" help:"Close this gateway instead of the replicas: it then serves its own machine, --machines, and the machines that exports name."`
+	Machines []string `name:"nfs-clients" aliases:"machines" placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas, such as 10.0.0.0/8 (default: none)."`
+	FrontEnd string   `placeholder:"NAME" help:"Close this gateway instead of the replicas: it then serves its own host, --nfs-clients, and the client hosts that exports name."`
 }
 
 func (exportPolicyCloseCmd) Help() string {
-	return `A replica's own NFS address needs no key: any client that reaches it can act as any user. This command limits every export to the cluster's gateways and the clients in --machines. Mounts through gateways continue; mounts of replicas get "permission denied". A gateway on a network address needs no key either: the command names those that serve every machine.`
+	return `A replica's own NFS address needs no key: any client that reaches it can act as any user. This command limits every export to the cluster's gateways and the clients in --nfs-clients. Mounts through gateways continue; mounts of replicas get "permission denied". A gateway on a network address needs no key either: the command names those that serve every host.`
 }
 
 func (c exportPolicyCloseCmd) operate(p *process, o *operator.Operator) error {

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/admin/dump"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -16,8 +17,9 @@ type fsckCmd struct {
 	Config string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	ID     *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
 	Dir    string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
-	Mirror string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd import --check does: exit code 5 says that it is damaged or forged."`
-	Trust  string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
+	Mirror string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd backup verify does: exit code 5 says that it is damaged or forged."`
+	Trust  string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify."`
+	JSON   bool    `name:"json" help:"Print one JSON object instead of text."`
 }
 
 func (fsckCmd) Help() string {
@@ -30,7 +32,7 @@ Give either --id or --mirror.`
 
 func (c fsckCmd) Run(p *process) error {
 	if c.Mirror != "" {
-		return importCmd{Archive: c.Mirror, Check: true, Trust: c.Trust}.Run(p)
+		return backupVerifyCmd{archiveFlags{Archive: c.Mirror, Trust: c.Trust}, c.JSON}.Run(p)
 	}
 	if c.ID == nil {
 		return exit.With(exit.Usage, errors.New("--id I or --mirror DIR is missing: the stopped replica or the mirror to check"))
@@ -44,19 +46,44 @@ func (c fsckCmd) Run(p *process) error {
 	}
 	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, *c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {
-		fmt.Fprintln(p.stdout, "there is no checkpoint yet; the replica replays its log from the beginning")
-		p.tell("no file was checked; bfsd export --stopped shows which ones the log has")
-		return nil
+		defer p.tell("no file was checked; bfsd backup create --stopped shows which ones the log has")
+		return c.print(p, fsckReport{Problems: []string{}})
 	}
 	if err != nil {
 		return err
 	}
+	report := fsckReport{Checked: true, Checkpoint: uint64(found.Seq), Root: hex.EncodeToString(found.Root[:]), Problems: []string{}}
 	for _, problem := range found.Problems {
-		fmt.Fprintln(p.stdout, problem)
+		report.Problems = append(report.Problems, problem.Error())
+	}
+	if err := c.print(p, report); err != nil {
+		return err
 	}
 	if len(found.Problems) > 0 {
-		return fmt.Errorf("checkpoint %d: %d problems", found.Seq, len(found.Problems))
+		return fmt.Errorf("checkpoint %d: %s", found.Seq, terminal.Count(len(found.Problems), "problem"))
 	}
-	fmt.Fprintf(p.stdout, "checkpoint %d is sound; root %s\n", found.Seq, hex.EncodeToString(found.Root[:]))
+	return nil
+}
+
+// fsckReport is the output of bfsd fsck --id --json.
+type fsckReport struct {
+	Checked    bool     `json:"checked"` // false: the replica has no checkpoint yet
+	Checkpoint uint64   `json:"checkpoint"`
+	Root       string   `json:"root"`
+	Problems   []string `json:"problems"` // never null
+}
+
+func (c fsckCmd) print(p *process, r fsckReport) error {
+	switch {
+	case c.JSON:
+		return p.printJSON(r)
+	case !r.Checked:
+		fmt.Fprintln(p.stdout, "there is no checkpoint yet; the replica replays its log from the beginning")
+	case len(r.Problems) == 0:
+		fmt.Fprintf(p.stdout, "checkpoint %d is sound; root %s\n", r.Checkpoint, r.Root)
+	}
+	for _, problem := range r.Problems {
+		fmt.Fprintln(p.stdout, problem)
+	}
 	return nil
 }

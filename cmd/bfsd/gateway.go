@@ -9,6 +9,7 @@ import (
 
 	"bfsd/internal/admin/supervisor"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/listen"
 	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/server"
@@ -32,7 +33,7 @@ type gatewayCmd struct {
 }
 
 func (gatewayCmd) Help() string {
-	return `Run it on the machine that mounts the file system, on loopback. It returns only answers that 2f+1 replicas gave, so no single replica is trusted. While it cannot reach enough replicas, calls wait, as a "hard" mount expects.`
+	return `Run it on the client host that mounts the file system, on loopback. It returns only answers that 2f+1 replicas gave, so no single replica is trusted. While it cannot reach enough replicas, calls wait, as a "hard" mount expects.`
 }
 
 func (c gatewayCmd) Run(p *process) error {
@@ -51,7 +52,7 @@ func (c gatewayCmd) Run(p *process) error {
 		return fmt.Errorf("%s is the key of %v; use that of a gateway", c.Key, identity.Principal)
 	}
 	if cluster.ReadsOnly(wire.ClientID(identity.Principal.ID)) {
-		return fmt.Errorf("%s is a read-only key, for bfsd export; use that of a gateway, which bfsd init wrote to gateway-ID/key", c.Key)
+		return fmt.Errorf("%s is a read-only key, for backups; use that of a gateway, which bfsd init wrote to gateway-ID/key", c.Key)
 	}
 	keys, err := cluster.Keyring(identity)
 	if err != nil {
@@ -62,7 +63,7 @@ func (c gatewayCmd) Run(p *process) error {
 		Options: c.options(p, cluster, c.Config, c.Key), Keys: keys, Dir: cmp.Or(c.Dir, os.Getenv("STATE_DIRECTORY"), filepath.Dir(c.Key)),
 		KeyFile: c.Key, NFS: c.NFS, Status: c.Status, Netns: listen.Space(c.Netns),
 		Ready: func(addr string, standard bool, replicas int) {
-			fmt.Fprintf(p.stdout, "gateway to %d replicas\n  mount (as root):  %s\nready\n", replicas, c.mountCommand(addr, standard))
+			fmt.Fprintf(p.stdout, "gateway to %s\n  mount (as root):  %s\nready\n", terminal.Count(replicas, "replica"), c.mountCommand(addr, standard))
 		},
 	}
 	if os.Getenv(statusOptionalEnv) == "1" {

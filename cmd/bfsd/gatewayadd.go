@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
@@ -14,10 +13,10 @@ import (
 )
 
 type gatewayGroup struct {
-	Run    gatewayCmd       `cmd:"" default:"withargs" help:"Run the NFS front end alone, on the machine that mounts it."`
-	List   gatewayListCmd   `cmd:"" aliases:"show" help:"Print the gateways, backups and operators that the replicas accept."`
-	Add    gatewayAddCmd    `cmd:"" help:"Let another machine mount the files of a running cluster."`
-	Remove gatewayRemoveCmd `cmd:"" help:"Permanently refuse a gateway, backup or operator."`
+	Run    gatewayCmd       `cmd:"" default:"withargs" help:"Run a gateway: the NFS server on the client host that mounts it."`
+	List   gatewayListCmd   `cmd:"" aliases:"show" help:"Print the gateways, backup keys and operators that the replicas accept."`
+	Add    gatewayAddCmd    `cmd:"" help:"Make a gateway key, with which another client host can mount the files."`
+	Remove gatewayRemoveCmd `cmd:"" help:"Revoke a gateway's key for good."`
 }
 
 func (gatewayGroup) Help() string {
@@ -25,18 +24,29 @@ func (gatewayGroup) Help() string {
 }
 
 type gatewayAddCmd struct {
-	operatorFlags
-	Name     string `arg:"" nonempty:"" help:"Its name, such as that of its machine."`
-	Backup   bool   `xor:"role" help:"Make a client for backups (bfsd export) instead of a gateway."`
-	Operator bool   `xor:"role" help:"Make an operator instead of a gateway."`
-	Seal     string `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Name     string `arg:"" nonempty:"" help:"The gateway's name, such as that of its client host."`
+	Backup   bool   `xor:"role" hidden:"" help:"The older form of bfsd backup add-key."`
+	Operator bool   `xor:"role" hidden:"" help:"The older form of bfsd operator add."`
+	newClientFlags
 }
 
 func (gatewayAddCmd) Help() string {
-	return `Makes a key, and registers it with the replicas. The command needs an operator's key. No restart is needed, nor a new cluster.toml on the replicas. The gateway may use the exports that are open to all other gateways; bfsd export-policy changes that. Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the new machine, and start bfsd gateway there.`
+	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml. The gateway may use the exports that are open to all other gateways; bfsd export-policy changes that.
+
+Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the client host, and start bfsd gateway there.`
 }
 
 func (c gatewayAddCmd) Run(p *process) error {
+	return c.add(p, config.Client{Name: c.Name, Backup: c.Backup, Operator: c.Operator})
+}
+
+// newClientFlags belong to the commands that add a gateway, an operator or a backup key.
+type newClientFlags struct {
+	Seal string `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	operatorFlags
+}
+
+func (c newClientFlags) add(p *process, client config.Client) error {
 	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
 	if err != nil {
 		return err
@@ -46,7 +56,7 @@ func (c gatewayAddCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	added, home, err := o.AddClient(config.Client{Name: c.Name, Backup: c.Backup, Operator: c.Operator}, passphrase)
+	added, home, err := o.AddClient(client, passphrase)
 	if err != nil {
 		return err
 	}
@@ -54,7 +64,7 @@ func (c gatewayAddCmd) Run(p *process) error {
 	return nil
 }
 
-func (c gatewayAddCmd) explain(p *process, cluster *config.Cluster, g *config.Client, home string) {
+func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.Client, home string) {
 	fmt.Fprintf(p.stdout, "the replicas accept client %d, %s.\n\n", g.ID, g.Name)
 	if onlyHere(cluster) {
 		fmt.Fprintln(p.stdout, "WARNING: it can reach the replicas from this machine alone, because their addresses are on loopback. To share the files between\n"+
@@ -66,9 +76,9 @@ func (c gatewayAddCmd) explain(p *process, cluster *config.Cluster, g *config.Cl
 	key := "key" + openingFlag(filepath.Join(home, "key"))
 	switch {
 	case g.Backup:
-		fmt.Fprintf(p.stdout, "bfsd export --config cluster.toml --key %s --output FILE\n", key)
+		fmt.Fprintf(p.stdout, "bfsd backup create --config cluster.toml --key %s --output FILE\n", key)
 	case g.Operator:
-		fmt.Fprintf(p.stdout, "bfsd export-policy show --config cluster.toml --key %s\n", key)
+		fmt.Fprintf(p.stdout, "bfsd operator list --config cluster.toml --key %s\n", key)
 	default:
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
 	}
@@ -95,25 +105,4 @@ func openingFlag(key string) string {
 		return " --passphrase-file FILE"
 	}
 	return ""
-}
-
-type gatewayRemoveCmd struct {
-	operatorFlags
-	Member string `arg:"" nonempty:"" help:"Its id or name in a [[client]] entry of cluster.toml."`
-}
-
-func (gatewayRemoveCmd) Help() string {
-	return `The replicas refuse the client from the next operation on, whatever cluster.toml says, and never reuse its number. No restart is needed.`
-}
-
-func (c gatewayRemoveCmd) operate(p *process, o *operator.Operator) error {
-	removed, err := o.RemoveClient(c.Member)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintf(p.stdout, "the replicas refuse client %d, %s\n", removed.ID, removed.Name)
-	if !slices.ContainsFunc(o.Cluster.Clients, func(g config.Client) bool { return g.IsGateway() }) {
-		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", terminal.OwnName(), terminal.Quote(c.Config))
-	}
-	return nil
 }

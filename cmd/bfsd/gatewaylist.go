@@ -1,39 +1,56 @@
 package main
 
 import (
-	"fmt"
+	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 )
 
-type gatewayListCmd struct {
+// The roles are those of operator.Member.
+const (
+	anyRole      = ""
+	roleBackup   = "backup"
+	roleOperator = "operator"
+)
+
+func hasRole(m *operator.Member, role string) bool {
+	return role == anyRole || slices.Contains(m.Roles, role)
+}
+
+type gatewayListCmd struct{ clientListFlags }
+
+func (gatewayListCmd) Help() string {
+	return `Asks the replicas, so the list is right even if this machine's cluster.toml is outdated. It has the members that may connect, whether they run or not.`
+}
+
+func (c gatewayListCmd) operate(p *process, o *operator.Operator) error {
+	return c.list(p, o, anyRole)
+}
+
+// clientListFlags belong to the commands that list gateways, operators and backup keys.
+type clientListFlags struct {
 	operatorFlags
 	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
 }
 
-func (gatewayListCmd) Help() string {
-	return `Asks the replicas, so the list is right even if this machine's cluster.toml is outdated. It has the clients that may connect, whether they run or not.`
-}
-
-func (c gatewayListCmd) operate(p *process, o *operator.Operator) error {
+func (c clientListFlags) list(p *process, o *operator.Operator, role string) error {
 	members, err := o.Members()
 	if err != nil {
 		return err
 	}
+	members = slices.DeleteFunc(members, func(m operator.Member) bool { return !hasRole(&m, role) })
 	if c.JSON {
 		return p.printJSON(map[string]any{"clients": members})
 	}
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "member\tname\trole")
+	table := terminal.NewTable(p.stdout, "member", "name", "role")
 	for _, m := range members {
-		role := strings.Join(m.Roles, ", ")
+		roles := strings.Join(m.Roles, ", ")
 		if !m.Configured {
-			role += " (not in this cluster.toml)"
+			roles += " (not in this cluster.toml)"
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\n", m.ID, terminal.Printable(m.Name), role)
+		table.Row(m.ID, terminal.Printable(m.Name), roles)
 	}
-	return w.Flush()
+	return table.Flush()
 }

@@ -18,6 +18,7 @@ import (
 type initCmd struct {
 	Replace       *uint32 `placeholder:"I" xor:"replace" help:"Instead of making a cluster, give replica I of the one in DIR a new key, for the machine that replaces a dead one (with --hosts HOST if its address differs), and print the next steps."`
 	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Instead of making a cluster, give client ID (a gateway, backup or operator) of the one in DIR a new key, and print the next steps."`
+	yesFlag
 	clusterFlags
 	limitFlags
 }
@@ -29,13 +30,13 @@ type clusterFlags struct {
 	Port           int           `default:"12050" help:"Each replica listens for its peers on this port, and serves NFS and its status page on the next two (${default}). Replicas that share a host get the ports after those."`
 	Listen         string        `placeholder:"ADDRESS" help:"Each replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all (default: its HOST)."`
 	Gateways       []string      `default:"gateway" placeholder:"NAME" help:"Make a gateway key for each of these names (${default})."`
-	Backups        []string      `default:"backup" placeholder:"NAME" help:"Make a key for bfsd export, which can read everything, for each of these names (${default})."`
+	Backups        []string      `default:"backup" placeholder:"NAME" help:"Make a backup key, which can read everything, for each of these names (${default})."`
 	Operators      []string      `default:"operator" placeholder:"NAME" help:"Make a key for operators, who change exports, settings and keys, for each of these names (${default})."`
 	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas directly, such as 10.0.0.0/8 (default: none, unless the replicas are on loopback; bfsd export-policy changes it)."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"What an acknowledged write survives: memory, os (kill -9 of all), disk (a power cut of all; the default)."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"Restart every replica once per period, in turn: see recovery in cluster.toml (default: never)."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt all key files with the passphrase in this file's first line; replicas and gateways need it to start."`
-	Seal           string        `type:"path" placeholder:"FILE" help:"Encrypt only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
+	Seal           string        `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
 }
 
 func (initCmd) Help() string {
@@ -45,7 +46,7 @@ To do that by hand, copy cluster.toml and only its own directory to each machine
 
   bfsd replica --config cluster.toml --id I
   bfsd gateway --config cluster.toml --key gateway-100/key --nfs 127.0.0.1:12049
-  bfsd export --config cluster.toml --key backup-101/key --output FILE`
+  bfsd backup create --config cluster.toml --key backup-101/key --output FILE`
 }
 
 func (c initCmd) Run(p *process) error {
@@ -73,13 +74,18 @@ func (c initCmd) Run(p *process) error {
 	return nil
 }
 
+// groupText says how many replicas there are, and how many faulty ones they tolerate.
+func groupText(n, f int) string {
+	return fmt.Sprintf("%s (%d may be faulty)", terminal.Count(n, "replica"), f)
+}
+
 // printMembers prints how to start the new cluster.
 func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
-	fmt.Fprintf(p.stdout, "%s: %d replicas (%d may be faulty), durability %s\n", filepath.Join(c.Dir, "cluster.toml"), cluster.N(), cluster.F(), cluster.Durability)
+	fmt.Fprintf(p.stdout, "%s: %s, durability %s\n", filepath.Join(c.Dir, "cluster.toml"), groupText(cluster.N(), cluster.F()), cluster.Durability)
 	size, most := cluster.Limits.MaxBytes, clusterdir.Plan(c).MostOnOneHost()
 	fmt.Fprintf(p.stdout, "  %s for files (--max-bytes); when full, each machine needs %s, and a gateway %s of memory\n", terminal.Size(size), sizing.NeedsOf(cluster, size, most), terminal.Size(sizing.GatewayMemory))
 	if most > 1 && !onlyHere(cluster) {
-		fmt.Fprintf(p.stdout, "  WARNING: %d replicas share a machine in --hosts, and fail together: give each its own\n", most)
+		fmt.Fprintf(p.stdout, "  WARNING: %s share a machine in --hosts, and fail together: give each its own\n", terminal.Count(most, "replica"))
 	}
 	if !onlyHere(cluster) && slices.ContainsFunc(c.Hosts, listen.IsLoopback) {
 		fmt.Fprintln(p.stdout, "  WARNING: --hosts has a loopback address, at which the other machines cannot reach its replica: name that machine as they know it")
@@ -102,7 +108,7 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 		key = terminal.Quote(key) + openingFlag(key)
 		switch {
 		case g.Backup:
-			fmt.Fprintf(p.stdout, "  backups %-15s bfsd export --config %s --key %s --output FILE\n", g.Name, file, key)
+			fmt.Fprintf(p.stdout, "  backups %-15s bfsd backup create --config %s --key %s --output FILE\n", g.Name, file, key)
 		case g.Operator:
 			fmt.Fprintf(p.stdout, "  operator %-14s bfsd export-policy show --config %s --key %s\n", g.Name, file, key)
 		default:
@@ -115,7 +121,7 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 }
 
 type limitFlags struct {
-	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 100GiB. Each replica needs ${memory}, and a disk somewhat larger than this size (default: what fits into half of this machine's free disk space, which bfsd up divides among its replicas, but at least 4 GiB if that fits into memory; with durability memory, never more than that)."`
+	MaxBytes parse.Bytes `placeholder:"SIZE" help:"The file system's size, such as 100GiB. Each replica needs ${memory}, and a disk somewhat larger than this size (default: what fits into half of this machine's free disk space, which bfsd up divides among its replicas, but at least 4 GiB if that fits into memory; with durability memory, never more than that)."`
 	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 }
 

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"text/tabwriter"
+
+	"github.com/alecthomas/kong"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
@@ -23,13 +25,13 @@ type keyCmd struct {
 }
 
 func (keyCmd) Help() string {
-	return `An ordered operation signed by an operator replaces the key of a gateway, backup or operator. It takes effect at the same point of the order at every replica: later operations made with the old key are refused, and its links are closed. The new key is part of the replicated state, so no restart, state transfer or outdated cluster.toml brings the old one back. Only the client with the new key needs a restart.
+	return `An operator can replace the key of a gateway, a backup job or an operator. All replicas switch at the same moment: they refuse later operations with the old key, and close its connections. The new key is part of the replicated state, so no restart, state transfer or outdated cluster.toml brings the old one back. Only the member with the new key needs a restart.
 
-  bfsd key replace --config cluster.toml --member 100
+  bfsd key replace desk
 
 makes the key file and prints where to copy it. To keep the private key on the machine that uses it, make it there:
 
-  bfsd key make --config cluster.toml --member 100 --number 1 --out key.new
+  bfsd key make desk --number 1 --output key.new
 
 For the replicas' keys, use bfsd member rotate-keys or bfsd member replace.`
 }
@@ -47,28 +49,52 @@ func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 	if c.JSON {
 		return p.printJSON(map[string]any{"keys": keys})
 	}
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "member\tname\tnumber\tkey\tfrom")
+	table := terminal.NewTable(p.stdout, "member", "name", "number", "key", "from")
 	for _, held := range keys {
 		from := "cluster.toml"
 		switch {
 		case held.Ordered && held.Configured:
-			from = "an order; cluster.toml has the same"
+			from = "key replace; cluster.toml has the same"
 		case held.Ordered:
-			from = fmt.Sprintf("an order; %s is outdated", filepath.Base(c.Config))
+			from = fmt.Sprintf("key replace; %s is outdated", filepath.Base(c.Config))
 		case !held.Configured:
 			from = fmt.Sprintf("the replicas; %s differs", filepath.Base(c.Config))
 		}
-		fmt.Fprintf(w, "%d\t%s\t%d\t%v\t%s\n", held.ID, held.Name, held.Number, held.Key, from)
+		table.Row(held.ID, held.Name, held.Number, held.Key, from)
 	}
-	return w.Flush()
+	return table.Flush()
+}
+
+// keyOwner names the member whose key is made or replaced.
+type keyOwner struct {
+	Member string     `arg:"" nonempty:"" help:"The gateway, backup key or operator: its name or number, as bfsd key show lists them."`
+	Flag   memberFlag `name:"member" hidden:"" nonempty:"" placeholder:"MEMBER" help:"The older form of the argument."`
+}
+
+func (k keyOwner) member() string { return cmp.Or(k.Member, string(k.Flag)) }
+
+// Validate is called by kong.
+func (k keyOwner) Validate() error {
+	if k.Member != "" && k.Flag != "" {
+		return errors.New("name the member once: leave out --member")
+	}
+	return nil
+}
+
+// memberFlag stands in for the command's argument.
+type memberFlag string
+
+// BeforeApply is called by kong if the flag is given.
+func (memberFlag) BeforeApply(c *kong.Context) error {
+	c.Selected().Positional[0].Required = false
+	return nil
 }
 
 type keyMakeCmd struct {
-	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	Member         string `required:"" placeholder:"ID" nonempty:"" help:"The client that will use it: an id or name from a [[client]] entry of cluster.toml."`
+	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	keyOwner
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
-	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
+	Out            string `name:"output" short:"o" aliases:"out" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
 }
 
@@ -77,7 +103,7 @@ func (c keyMakeCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	g, err := operator.Client(cluster, c.Member)
+	g, err := operator.Client(cluster, c.member())
 	if err != nil {
 		return err
 	}
@@ -90,26 +116,27 @@ func (c keyMakeCmd) Run(p *process) error {
 	}
 	id := auth.Identity{Cluster: cluster.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)}, Key: auth.GenerateKey(), Number: c.Number}
 	if err := auth.WriteKeyFile(c.Out, id, passphrase); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--out %s exists, and may be a key in use: choose another name", c.Out)
+		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", c.Out)
 	} else if err != nil {
 		return err
 	}
 	fmt.Fprintf(p.stdout, "%s is a key for client %d, %s. The replicas accept it once an operator has run this:\n\n"+
-		"  bfsd key replace --config cluster.toml --member %d --number %d --public %v\n", c.Out, g.ID, g.Name, g.ID, c.Number, id.Key.Public())
+		"  bfsd key replace --config cluster.toml %d --number %d --public %v\n", c.Out, g.ID, g.Name, g.ID, c.Number, id.Key.Public())
 	return nil
 }
 
 type keyReplaceCmd struct {
 	operatorFlags
-	Member string          `required:"" placeholder:"ID" nonempty:"" help:"The client: an id or name from a [[client]] entry of cluster.toml."`
+	keyOwner
+	yesFlag
 	Public *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
 	Number uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
-	Seal   string          `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal   string          `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 }
 
 func (c keyReplaceCmd) Run(p *process) error {
 	if (c.Public == nil) != (c.Number == 0) || c.Public != nil && c.Seal != "" {
-		return exit.With(exit.Usage, errors.New("--public KEY goes with --number N, as bfsd key make printed them, and without --seal"))
+		return exit.With(exit.Usage, errors.New("--public KEY goes with --number N, as bfsd key make printed them, and without --encrypt"))
 	}
 	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
 	if err != nil {
@@ -120,7 +147,10 @@ func (c keyReplaceCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	r := &operator.Replacement{Member: c.Member, Public: c.Public, Number: c.Number, Passphrase: passphrase}
+	if err := c.ask(p, "This revokes the present key of "+terminal.Quote(c.member())+" at once. It cannot work until it has the new one."); err != nil {
+		return err
+	}
+	r := &operator.Replacement{Member: c.member(), Public: c.Public, Number: c.Number, Passphrase: passphrase}
 	if err := o.ReplaceKey(r); err != nil {
 		return err
 	}
@@ -130,7 +160,7 @@ func (c keyReplaceCmd) Run(p *process) error {
 		key := filepath.Join(r.Home, "key")
 		fmt.Fprintf(p.stdout, "1. Copy %s over the key of %s, and restart it if it is running. Its old key is worthless.\n", terminal.Quote(key), g.Name)
 		if flag := openingFlag(key); flag != "" {
-			fmt.Fprintf(p.stdout, "   The new one is sealed: commands need%s to use it.\n", flag)
+			fmt.Fprintf(p.stdout, "   The new one is encrypted: commands need%s to use it.\n", flag)
 		}
 		fmt.Fprintf(p.stdout, "2. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(r.Home), g.Name)
 		if !g.Operator {

@@ -63,7 +63,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	if err != nil || id.Number != 1 || id.Key.Public() == operator.Key {
 		t.Fatalf("the key file is not the new one (%v)", err)
 	}
-	if shown := m.key("show"); !strings.Contains(shown, "102     operator  1") || !strings.Contains(shown, "an order; cluster.toml has the same") {
+	if shown := m.key("show"); !strings.Contains(shown, "102     operator  1") || !strings.Contains(shown, "key replace; cluster.toml has the same") {
 		t.Errorf("bfsd key show says\n%s", shown)
 	}
 	for _, command := range []string{"status", "doctor"} {

@@ -31,7 +31,7 @@ type cli struct {
 	Init    initCmd      `cmd:"" group:"run" help:"Make a cluster's configuration and a private key for each member."`
 	Deploy  deployCmd    `cmd:"" group:"run" help:"Install, upgrade or reconfigure replicas, gateways and mirrors on their machines."`
 	Replica replicaCmd   `cmd:"" group:"run" help:"Run one replica."`
-	Gateway gatewayGroup `cmd:"" group:"run" help:"Run the NFS front end alone, on the machine that mounts it; list, add or remove one."`
+	Gateway gatewayGroup `cmd:"" group:"run" help:"Run, list, add or remove gateways, through which client hosts mount the files."`
 
 	Status  statusCmd  `cmd:"" group:"inspect" help:"Show the state that each replica of a cluster reports."`
 	Doctor  doctorCmd  `cmd:"" group:"inspect" help:"Diagnose a cluster, or this machine's part of it, and say what to do."`
@@ -47,20 +47,20 @@ type cli struct {
 
 	Put      putCmd      `cmd:"" group:"protect" help:"Copy a local tree, or a mount of another server, into a running cluster."`
 	Snapshot snapshotCmd `cmd:"" group:"protect" help:"Take, list and delete snapshots of the files, or change their schedule."`
-	Export   exportCmd   `cmd:"" group:"protect" help:"Back up a running cluster into a signed tar archive."`
+	Backup   backupCmd   `cmd:"" group:"protect" help:"Make, verify and restore backups of the whole file system."`
 	Mirror   mirrorCmd   `cmd:"" group:"protect" help:"Keep a verified copy of a cluster in a directory, by fetching what has changed."`
-	Import   importCmd   `cmd:"" group:"protect" help:"Check a backup or a mirror, and make a new cluster from it."`
-	SetAside setAsideCmd `cmd:"" group:"protect" help:"Let a stopped replica or mirror begin empty, and keep its old data."`
+	SetAside setAsideCmd `cmd:"" group:"protect" help:"Move the data of a stopped replica or mirror aside, so that it starts empty."`
 
 	ExportPolicy exportPolicyCmd `cmd:"" group:"limit" help:"Show or change the exported directories and their access rules."`
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
-	Machine      machineCmd      `cmd:"" group:"limit" help:"Admit or revoke a machine that mounts with TLS and has no gateway."`
+	Machine      machineCmd      `cmd:"" group:"limit" help:"List, authorize or revoke client hosts that mount with TLS and have no gateway."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and directories may hold."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 
-	Member memberCmd `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
-	Key    keyCmd    `cmd:"" group:"members" help:"Show or replace the keys of gateways, backups and operators."`
-	Rescue rescueCmd `cmd:"" group:"members" help:"Appoint a new operator when the keys of all others are lost or stolen."`
+	Member   memberCmd   `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
+	Operator operatorCmd `cmd:"" group:"members" help:"List, add or remove the people who administer the cluster."`
+	Key      keyCmd      `cmd:"" group:"members" help:"Show or replace the keys of gateways, backups and operators."`
+	Rescue   rescueCmd   `cmd:"" group:"members" help:"Appoint a new operator when the keys of all others are lost or stolen."`
 
 	Bench benchCmd `cmd:"" group:"test" help:"Run the Andrew benchmark in mounted directories, and compare them."`
 	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`
@@ -69,6 +69,9 @@ type cli struct {
 	// Earlier releases had these names.
 	Log       logCmd       `cmd:"" hidden:"" help:"The former name of bfsd audit log."`
 	LogPolicy logPolicyCmd `cmd:"" hidden:"" help:"The former name of bfsd audit policy."`
+
+	Export backupCreateCmd `cmd:"" hidden:"" help:"The older name of bfsd backup create."`
+	Import importCmd       `cmd:"" hidden:"" help:"The older name of bfsd backup restore, and with --check of bfsd backup verify."`
 
 	ShowVersion kong.VersionFlag `name:"version" help:"Print the version and build."`
 	LogLevel    slog.Level       `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`
@@ -211,7 +214,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 		p.log = terminal.Warnings(stderr)
 	}
 	for _, flag := range c.Flags() {
-		if strings.HasSuffix(flag.Name, "passphrase-file") || flag.Name == "seal" {
+		if strings.HasSuffix(flag.Name, "passphrase-file") || flag.Name == "encrypt" {
 			clusterdir.WarnOfOpenPassphrase(flag.Target.String(), p.log)
 		}
 	}
@@ -251,11 +254,4 @@ func (c *command) dispatch(p *process) error {
 	}
 	defer o.Close()
 	return selected.operate(p, o)
-}
-
-type versionCmd struct{}
-
-func (versionCmd) Run(p *process) error {
-	_, err := fmt.Fprintln(p.stdout, versionLine())
-	return err
 }

@@ -38,7 +38,8 @@ You can interrupt a command at any time. The same command then goes on with the 
 type changeFlags struct {
 	operatorFlags
 	Prepare bool     `help:"Plan the change and print the next steps, but do not wait. The same command without this flag makes the change."`
-	Despite []uint32 `placeholder:"ID" help:"Go on although these replicas, which stay, are silent, do not vote or do not agree. They count as faulty."`
+	Despite []uint32 `placeholder:"I" help:"Go on although these replicas, which stay, are silent, do not vote or do not agree. They count as faulty."`
+	yesFlag
 }
 
 func (c operatorFlags) changeOptions(p *process) membership.Options {
@@ -57,10 +58,26 @@ func (c changeFlags) change(p *process, change membership.Change, passphrase []b
 		return err
 	}
 	defer o.Close()
+	if !c.Prepare {
+		if err := c.ask(p, effectOf(change)); err != nil {
+			return err
+		}
+	}
 	options := c.changeOptions(p)
 	options.Despite, options.Prepare, options.Passphrase = c.Despite, c.Prepare, passphrase
 	options.Instruct = func(newcomers []membership.Newcomer) { c.instruct(p, o, newcomers) }
 	return membership.Run(p.ctx, o, change, options)
+}
+
+// effectOf says what cannot be undone once a change is committed.
+func effectOf(change membership.Change) string {
+	return map[membership.Kind]string{
+		membership.Replace:    fmt.Sprintf("This retires the present replica %d for good, once its successor has fetched the files.", change.ID),
+		membership.Grow:       "This adds three replicas, once they have fetched the files. The present replicas then erase their old keys.",
+		membership.Shrink:     "This retires the three replicas with the highest numbers for good.",
+		membership.Move:       "This retires each present replica for good, once its successor has fetched the files.",
+		membership.RotateKeys: "This erases the replicas' present keys. Copies of them become useless.",
+	}[change.Kind]
 }
 
 func (c changeFlags) instruct(p *process, o *operator.Operator, newcomers []membership.Newcomer) {
@@ -84,7 +101,7 @@ type newcomerFlags struct {
 	Port   int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
 	Listen string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
 	Public []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
-	Seal   string           `type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+	Seal   string           `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
 }
 
 func (c newcomerFlags) bring(p *process, change membership.Change) error {
@@ -153,7 +170,7 @@ func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 
 type memberMakeKeyCmd struct {
 	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	Out            string `required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
+	Out            string `name:"output" short:"o" aliases:"out" required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
 }
 
@@ -168,7 +185,7 @@ func (c memberMakeKeyCmd) Run(p *process) error {
 	}
 	key, err := clusterdir.WriteJoinKey(c.Out, cluster.ID, passphrase)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--out %s exists, and may be a key in use: choose another name", c.Out)
+		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", c.Out)
 	} else if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"bfsd/internal/admin/membership"
@@ -36,20 +35,23 @@ func (c memberListCmd) Run(p *process) error {
 }
 
 func printListing(p *process, l *membership.Listing) error {
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "epoch %d: %d replicas (%d may be faulty)\nreplica\tpeer\tNFS\tstatus page\tstate\n", l.Epoch, len(l.Replicas), l.Tolerates)
+	fmt.Fprintf(p.stdout, "epoch %d: %s\n", l.Epoch, groupText(len(l.Replicas), l.Tolerates))
+	table := terminal.NewTable(p.stdout, "replica", "peer", "NFS", "status page", "state")
 	for _, m := range l.Replicas {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", m.ID, m.Peer, cmp.Or(m.NFS, "-"), cmp.Or(m.Status, "-"), cmp.Or(m.Problem, "works"))
+		table.Row(m.ID, m.Peer, cmp.Or(m.NFS, "-"), cmp.Or(m.Status, "-"), cmp.Or(m.Problem, "works"))
+	}
+	if err := table.Flush(); err != nil {
+		return err
 	}
 	if c := l.Change; c != nil {
 		stage := map[bool]string{false: "planned", true: "ordered"}
-		fmt.Fprintf(w, "\nepoch %d is %s, with %d replicas\n", l.Epoch+1, stage[c.Ordered], c.Replicas)
+		fmt.Fprintf(p.stdout, "\nepoch %d is %s, with %s\n", l.Epoch+1, stage[c.Ordered], terminal.Count(c.Replicas, "replica"))
 		for _, n := range c.Newcomers {
-			fmt.Fprintf(w, "new replica %d\t%s\t%s\n", n.ID, n.Peer, n.Progress())
+			fmt.Fprintf(p.stdout, "new replica %d  %s  %s\n", n.ID, n.Peer, n.Progress())
 		}
 	}
 	if l.Unfinished != "" {
-		fmt.Fprintf(w, "\nnot finished: %s\n", terminal.Printable(l.Unfinished))
+		fmt.Fprintf(p.stdout, "\nnot finished: %s\n", terminal.Printable(l.Unfinished))
 	}
-	return w.Flush()
+	return nil
 }

@@ -22,21 +22,21 @@ type mirrorCmd struct {
 	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Dir     string        `required:"" placeholder:"DIR" nonempty:"" help:"The mirror. At first, an empty or a new directory."`
 	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again."`
-	Status  string        `placeholder:"ADDRESS" help:"With --every: serve the mirror's age and health at http://ADDRESS/metrics."`
+	Status  string        `placeholder:"HOST:PORT" help:"With --every: serve the mirror's age and health at http://HOST:PORT/metrics."`
 	Verify  bool          `help:"Read the whole mirror first, and fetch what is damaged. Otherwise each run reads a part, and all within about a week."`
 	Timeout time.Duration `default:"1m" help:"Give a run up if the replicas send nothing of their state for this time (${default})."`
-	Discard string        `placeholder:"STATE" nonempty:"" help:"Follow a cluster that went back, and lose the changes that only the mirror has. The refusal names STATE."`
+	Discard string        `placeholder:"STATE" nonempty:"" help:"Follow a cluster that was rolled back, and lose the changes that only the mirror has. The refusal names STATE."`
 	keyFlags
 }
 
 func (mirrorCmd) Help() string {
 	return `Brings DIR to the present state of a running cluster, snapshots included, and fetches only what has changed. Every piece is checked against a digest that f+1 replicas signed. DIR keeps its last state until the next one is whole, and an interrupted run goes on where it stopped.
 
-Without the cluster, bfsd import DIR makes a new one, bfsd export --mirror DIR writes a tar archive, and bfsd fsck --mirror DIR checks it. A mirror follows deletions, also of snapshots: keep archives, too.
+Without the cluster, bfsd backup restore DIR makes a new one, bfsd backup create --mirror DIR writes a tar archive, and bfsd backup verify DIR checks it. A mirror follows deletions, also of snapshots: keep archives, too.
 
-A mirror refuses a cluster that has lost its last run, as after all disks were restored, and goes on refusing it.
+A mirror refuses a cluster that was rolled back to before the last run, as after all disks were restored, and goes on refusing it.
 
-The key is that of a client with backup = true in cluster.toml. Whoever has it, or DIR, can read every file.
+The command needs a backup key, which bfsd backup add-key makes. Whoever has that key, or DIR, can read every file.
 
 Exit code 0: up to date; 4: the cluster does not answer; 1: anything else.`
 }
@@ -118,7 +118,7 @@ func (c mirrorCmd) adviceAfterRefusal() string {
 		flags += " --passphrase-file " + terminal.Quote(c.PassphraseFile)
 	}
 	return fmt.Sprintf("%[1]s Or save its files, and then let it follow the cluster:\n"+
-		"  %[2]s export --mirror %[3]s --output mirror-%[4]s.tar && %[2]s mirror %[5]s --dir %[3]s --discard %[4]s",
+		"  %[2]s backup create --mirror %[3]s --output mirror-%[4]s.tar && %[2]s mirror %[5]s --dir %[3]s --discard %[4]s",
 		keep, terminal.OwnName(), dir, name, flags)
 }
 

@@ -54,7 +54,7 @@ func TestGatewayAddSaysThatOtherMachinesCannotReachTheReplicas(t *testing.T) {
 	for host, here := range map[string]bool{"127.0.0.1": true, "localhost": true, "::1": true, "a.example": false, "192.0.2.1": false} {
 		cluster := &config.Cluster{Replicas: []config.Replica{{Peer: net.JoinHostPort(host, "12050")}}}
 		var out bytes.Buffer
-		gatewayAddCmd{}.explain(&process{stdout: &out}, cluster, &config.Client{ID: 103, Name: "desk"}, "gateway-103")
+		newClientFlags{}.explain(&process{stdout: &out}, cluster, &config.Client{ID: 103, Name: "desk"}, "gateway-103")
 		if strings.Contains(out.String(), "WARNING") != here {
 			t.Errorf("with replicas at %s it says: %s", host, out.String())
 		}

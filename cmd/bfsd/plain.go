@@ -13,7 +13,7 @@ import (
 type plainCmd struct {
 	NFS string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
 
-	MaxBytes parse.Bytes `placeholder:"BYTES" help:"The file system's size, such as 8GiB. All files are in memory (default: 4 GiB, or what fits)."`
+	MaxBytes parse.Bytes `placeholder:"SIZE" help:"The file system's size, such as 8GiB. All files are in memory (default: 4 GiB, or what fits)."`
 	MaxFiles uint64      `default:"${maxfiles}" placeholder:"N" help:"The most files, directories and links it holds (4,000,000)."`
 	frontendFlags
 }

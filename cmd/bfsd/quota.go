@@ -9,7 +9,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"text/tabwriter"
 
 	"bfsd/fsstate"
 	"bfsd/internal/admin/operator"
@@ -27,14 +26,14 @@ type quotaCmd struct {
 func (quotaCmd) Help() string {
 	return `A quota limits the files that a user owns, whoever writes them: their bytes, their number, or both. Beyond it, programs get the error "Disk quota exceeded". Root may exceed quotas, unless the export squashes it. The quota of an export or any other directory limits all files in it, also those of root, and df shows it as the size. Quotas of directories nest, and snapshots count for none.
 
-  bfsd quota set --default --bytes 20GiB --files 500000
-  bfsd quota set --user 1001 --bytes 100GiB
-  bfsd quota set --export /home --bytes 500GiB
-  bfsd quota set --dir /projects/x --bytes 50GiB
-  bfsd quota set --each /volumes --bytes 10GiB
+  bfsd quota set --default --max-bytes 20GiB --max-files 500000
+  bfsd quota set --user 1001 --max-bytes 100GiB
+  bfsd quota set --export /home --max-bytes 500GiB
+  bfsd quota set --dir /projects/x --max-bytes 50GiB
+  bfsd quota set --each /volumes --max-bytes 10GiB
   bfsd quota show
 
-Each change is an ordered operation signed with an operator's key, and takes effect on all replicas at once.`
+Each change needs an operator's key, and takes effect on all replicas at once.`
 }
 
 type quotaShowCmd struct {
@@ -142,8 +141,7 @@ func describeQuotas(now *fsstate.GetQuotaResult) quotaReport {
 
 // printQuotas prints what some users own and may own.
 func printQuotas(p *process, users []fsstate.Owner, now *fsstate.GetQuotaResult) error {
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "user\tbytes\tat most\tfiles\tat most")
+	table := terminal.NewTable(p.stdout, "user", "bytes", "at most", "inodes", "at most")
 	// The default and the superuser have no default themselves.
 	exempt := func(most uint64) uint64 { return cmp.Or(most, fsstate.Unlimited) }
 	for _, u := range users {
@@ -151,23 +149,23 @@ func printQuotas(p *process, users []fsstate.Owner, now *fsstate.GetQuotaResult)
 		if q.UID == 0 {
 			q.MaxBytes, q.MaxFiles = exempt(q.MaxBytes), exempt(q.MaxFiles)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\n", q.UID, terminal.Size(u.Bytes), quotaText(q.MaxBytes, terminal.Size), u.Files, quotaText(q.MaxFiles, countText))
+		table.Row(q.UID, terminal.Size(u.Bytes), quotaText(q.MaxBytes, terminal.Size), u.Files, quotaText(q.MaxFiles, countText))
 	}
-	fmt.Fprintf(w, "default\t\t%s\t\t%s\n", quotaText(exempt(now.MaxBytes), terminal.Size), quotaText(exempt(now.MaxFiles), countText))
-	return w.Flush()
+	table.Row("default", "", quotaText(exempt(now.MaxBytes), terminal.Size), "", quotaText(exempt(now.MaxFiles), countText))
+	return table.Flush()
 }
 
 // printExportQuotas prints what some exported directories hold and may hold.
 func printExportQuotas(p *process, list []fsstate.ExportUse) error {
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	for i, e := range list {
-		if i == 0 {
-			fmt.Fprintln(w, "export\tbytes\tat most\tfiles\tat most")
-		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\n", e.Quota.Path, terminal.Size(e.Bytes), quotaText(cmp.Or(e.Quota.MaxBytes, fsstate.Unlimited), terminal.Size),
+	if len(list) == 0 {
+		return nil
+	}
+	table := terminal.NewTable(p.stdout, "export", "bytes", "at most", "inodes", "at most")
+	for _, e := range list {
+		table.Row(e.Quota.Path, terminal.Size(e.Bytes), quotaText(cmp.Or(e.Quota.MaxBytes, fsstate.Unlimited), terminal.Size),
 			e.Files, quotaText(cmp.Or(e.Quota.MaxFiles, fsstate.Unlimited), countText))
 	}
-	return w.Flush()
+	return table.Flush()
 }
 
 func countText(n uint64) string { return strconv.FormatUint(n, 10) }
@@ -189,14 +187,14 @@ type quotaSetCmd struct {
 	Export  string   `xor:"whose" placeholder:"PATH" help:"An exported directory, as bfsd export-policy show prints it."`
 	Dir     []string `xor:"whose" sep:"none" placeholder:"PATH" nonempty:"" help:"Any directory, from the file system's root; may be repeated."`
 	Each    []string `xor:"whose" sep:"none" placeholder:"PATH" nonempty:"" help:"Each subdirectory of this one, existing or future, unless --dir has given it a limit of its own; may be repeated."`
-	Bytes   string   `placeholder:"SIZE" nonempty:"" help:"Bytes that the user or directory may have, such as 20GiB; none: no limit; default: the limit of --default, or of the parent's --each."`
-	Files   string   `placeholder:"N" nonempty:"" help:"Files, directories and everything else with an inode; none or default as with --bytes."`
+	Bytes   string   `name:"max-bytes" aliases:"bytes" placeholder:"SIZE" nonempty:"" help:"Bytes that the user or directory may have, such as 20GiB; none: no limit; default: the limit of --default, or of the parent's --each."`
+	Files   string   `name:"max-files" aliases:"files" placeholder:"N" nonempty:"" help:"Files, directories and everything else with an inode; none or default as with --max-bytes."`
 }
 
 func (c quotaSetCmd) Run(p *process) error {
 	uid, err := c.uid()
 	if err == nil && c.Bytes == "" && c.Files == "" {
-		err = errors.New("the limit is missing: give it as in bfsd quota set --default --bytes 20GiB, with --files N, or both")
+		err = errors.New("the limit is missing: add --max-bytes 20GiB, --max-files N, or both")
 	}
 	if err := cmp.Or(err, c.change(new(fsstate.UserQuota))); err != nil { // before anything is ordered
 		return exit.With(exit.Usage, err)
@@ -234,7 +232,7 @@ func (c quotaSetCmd) change(q *fsstate.UserQuota) error {
 }
 
 func (c quotaSetCmd) changeLimits(bytes, files *uint64) error {
-	return errors.Join(changeLimit(bytes, "--bytes", c.Bytes, parse.Size), changeLimit(files, "--files", c.Files, count[uint64](64)))
+	return errors.Join(changeLimit(bytes, "--max-bytes", c.Bytes, parse.Size), changeLimit(files, "--max-files", c.Files, count[uint64](64)))
 }
 
 func (c quotaSetCmd) namesDirs() bool { return len(c.Dir)+len(c.Each) > 0 }
@@ -293,9 +291,15 @@ func changeLimit(most *uint64, flag, text string, read func(string) (uint64, err
 	return nil
 }
 
-type quotaOffCmd struct{ operatorFlags }
+type quotaOffCmd struct {
+	yesFlag
+	operatorFlags
+}
 
 func (c quotaOffCmd) operate(p *process, o *operator.Operator) error {
+	if err := c.ask(p, "This deletes the quotas of all users, exports and directories."); err != nil {
+		return err
+	}
 	if err := o.EndQuotas(); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func TestQuotasSayWhatEachUserMayOwn(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(out.String()), "\n") {
 		got = append(got, strings.Join(strings.Fields(line), " "))
 	}
-	want := []string{"user bytes at most files at most", "0 5 bytes no limit 2 no limit", "1000 0 bytes default 1 7", "default 1.0 GiB no limit"}
+	want := []string{"USER BYTES AT MOST INODES AT MOST", "0 5 bytes no limit 2 no limit", "1000 0 bytes default 1 7", "default 1.0 GiB no limit"}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("the table is\n%s", out.String())
 	}

@@ -12,6 +12,9 @@ import (
 
 // replaceReplica gives a replica a new key, and prints the next steps.
 func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error {
+	if err := c.ask(p, fmt.Sprintf("This overwrites the key of replica %d in %s. The old key stops working once the replicas have the new cluster.toml.", id, terminal.Quote(c.Dir))); err != nil {
+		return err
+	}
 	cluster, err := clusterdir.ReplaceReplica(p.ctx, p.log, c.Dir, id, c.Hosts, passphrase)
 	if err != nil {
 		return err
@@ -39,6 +42,9 @@ func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error 
 
 // replaceClient gives a client a new key, and prints the next steps.
 func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, personal []byte) error {
+	if err := c.ask(p, fmt.Sprintf("This overwrites the key of client %d in %s. The old key stops working once the replicas have the new cluster.toml.", id, terminal.Quote(c.Dir))); err != nil {
+		return err
+	}
 	cluster, me, err := clusterdir.ReplaceClient(p.ctx, p.log, c.Dir, id, passphrase, personal)
 	if err != nil {
 		return err
@@ -54,7 +60,7 @@ func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, persona
 		fmt.Fprintf(p.stdout, "     replica %d at %s\n", other.ID, other.Peer)
 	}
 	fmt.Fprintf(p.stdout, "2. Copy the new cluster.toml and %s to %s, and restart it. Replicas with the new file refuse its old key, so do\n"+
-		"   this as soon as 2f+1 replicas have the file.\n", filepath.Join(filepath.Base(home), "key"), me.Name)
+		"   this as soon as three of four replicas (five of seven) have the file.\n", filepath.Join(filepath.Base(home), "key"), me.Name)
 	fmt.Fprintf(p.stdout, "3. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(home), me.Name)
 	offerDeploy(p, cluster, "For services, this does steps 1 to 3", deployCommand(path))
 	if me.IsGateway() {

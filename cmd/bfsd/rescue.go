@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"bfsd/internal/admin/operator"
@@ -25,8 +24,8 @@ type rescueBeginCmd struct {
 	Copies []string `arg:"" optional:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. If the replicas have ever changed, also save each one's chain-* as NAME.chain."`
 	Dir    string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
 	Hosts  []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
-	User   string   `placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
-	Seal   string   `type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line."`
+	User   string   `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
+	Seal   string   `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line."`
 }
 
 func (rescueBeginCmd) Help() string {
@@ -57,7 +56,7 @@ func (c rescueBeginCmd) Run(p *process) error {
 	}
 	deploy := deployCommand(filepath.Join(c.Dir, "cluster.toml"))
 	if c.User != "" {
-		deploy += " --user " + terminal.Quote(c.User)
+		deploy += " --ssh-user " + terminal.Quote(c.User)
 	}
 	offerDeploy(p, cluster, "   For services, this does it", deploy)
 	if c.Seal != "" {
@@ -87,25 +86,24 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	}
 	fmt.Fprint(p.stdout, "\nIf the key was stolen, the clients and keys that the thief has added, replaced or copied still work.\n"+
 		"  For a client that you do not know: bfsd gateway remove NAME\n"+
-		"  If a key is lost, or the table shows more replacements than you have made: bfsd key replace --member NAME\n"+
+		"  If a key is lost, or the table shows more replacements than you have made: bfsd key replace NAME\n"+
 		"Then give cluster.toml to all gateways, mirrors and backup jobs, and to any replica that was down.\n")
 	if r.LostAuthority == "" {
 		return nil
 	}
 	if len(r.Machines) > 0 {
 		machines := terminal.Printable(strings.Join(r.Machines, ", "))
-		fmt.Fprintf(p.stdout, "\nWARNING: for %s, the TLS authority is missing. Mounts go on, but you can make no certificate that they trust.\n", machines)
+		fmt.Fprintf(p.stdout, "\nWARNING: for %s, the certificate authority (CA) is missing. Mounts go on, but you can make no certificate that they trust.\n", machines)
 	}
-	fmt.Fprintf(p.stdout, "\nOnly with TLS: put your copy of the authority at %s. Without a copy, or after a theft, see docs/tls.md#revoke-a-machine.\n", r.LostAuthority)
+	fmt.Fprintf(p.stdout, "\nOnly with TLS: put your copy of the CA at %s. Without a copy, or after a theft, see docs/tls.md#revoke-a-machine.\n", r.LostAuthority)
 	return nil
 }
 
 func printClients(p *process, clients []config.Client) error {
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "member\tname\trole\tkey replacements")
+	table := terminal.NewTable(p.stdout, "member", "name", "role", "key replacements")
 	for _, c := range clients {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\n", c.ID, terminal.Printable(c.Name), clusterdir.Kind(&c), c.KeyNumber)
+		table.Row(c.ID, terminal.Printable(c.Name), clusterdir.Kind(&c), c.KeyNumber)
 	}
-	fmt.Fprintln(w)
-	return w.Flush()
+	defer fmt.Fprintln(p.stdout)
+	return table.Flush()
 }

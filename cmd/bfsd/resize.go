@@ -32,7 +32,7 @@ func (c resizeCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "the file system has room for %s and %d files; %s and %d are in use\n", terminal.Size(now.MaxBytes), now.MaxInodes, terminal.Size(now.Bytes), now.Inodes)
+	fmt.Fprintf(p.stdout, "the file system can hold %s and %s; %s and %d are in use\n", terminal.Size(now.MaxBytes), terminal.Count(now.MaxInodes, "inode"), terminal.Size(now.Bytes), now.Inodes)
 	if c.MaxBytes != 0 {
 		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s\n", sizing.NeedsOf(o.Cluster, now.MaxBytes, 1))
 		if warning := sizing.WarningHere(now.MaxBytes, sizing.ReplicasHere(o.Cluster), o.Cluster.Durability); warning != "" {

@@ -28,9 +28,9 @@ type setAsideCmd struct {
 func (setAsideCmd) Help() string {
 	return `Renames a replica's store to store.old-N, or moves a mirror to DIR/mirror.old-N. The data stay on their disk, also behind a mount point or a symbolic link, until you delete them. Keys stay in place. Root acts as the owner of DIR. Repeat an interrupted command.
 
-At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work. With two of four stores set aside, the cluster stands still.
+At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work. With two of four stores set aside, the file system is unavailable.
 
---undo cures that: it takes back the store with which the replica last voted, and sets a newer one aside. Never put a store back by hand. bfsd export --stopped reads an old store, given as --dir.`
+--undo cures that: it takes back the store with which the replica last voted, and sets a newer one aside. Never put a store back by hand. bfsd backup create --stopped reads an old store, given as --dir.`
 }
 
 func (c setAsideCmd) Run(p *process) (err error) {

@@ -20,11 +20,11 @@ import (
 
 type simCmd struct {
 	Seed     *uint64       `xor:"which" placeholder:"S" help:"Run this one seed."`
-	Seeds    uint64        `xor:"which" placeholder:"N" help:"Run N seeds on all processors (1000 when neither is given)."`
+	Seeds    uint64        `xor:"which" placeholder:"N" help:"Run N seeds on all CPUs (1000 when neither is given)."`
 	From     uint64        `default:"1" placeholder:"S" help:"The first seed (1)."`
 	F        int           `placeholder:"F" help:"Faults that the groups tolerate, with 3F+1 replicas (default: from the seed, mostly 1)."`
-	Duration time.Duration `placeholder:"D" help:"Simulated time with faults (default: from the seed, under a second)."`
-	Within   time.Duration `placeholder:"D" help:"Start no seed after this much real time."`
+	Duration time.Duration `placeholder:"TIME" help:"Simulated time with faults (default: from the seed, under a second)."`
+	Within   time.Duration `placeholder:"TIME" help:"Start no seed after this much real time."`
 	Service  string        `enum:"fs,kv,snapshots" default:"fs" help:"The replicated service: the file system (fs, the default), the same with snapshots, or a small key-value store (kv), with which the replicas also change."`
 	Siege    bool          `help:"Run only sieges: faulty replicas and clients react to their victims, who must hardly notice."`
 	Stop     int           `default:"10" placeholder:"N" help:"Stop after N failed seeds (10)."`

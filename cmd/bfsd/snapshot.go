@@ -4,10 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"text/tabwriter"
 	"time"
-
-	"github.com/dustin/go-humanize/english"
 
 	"bfsd/fsstate"
 	"bfsd/internal/admin/operator"
@@ -26,8 +23,8 @@ type snapshotCmd struct {
 	Restore   snapshotRestoreCmd   `cmd:"" help:"Bring a file, a tree or everything back as it was in a snapshot."`
 	Keep      snapshotKeepCmd      `cmd:"" help:"Let a scheduled snapshot stay until it is deleted."`
 	Delete    snapshotDeleteCmd    `cmd:"" help:"Delete snapshots, and free their space."`
-	Schedule  snapshotScheduleCmd  `cmd:"" help:"Change when snapshots are taken, and how many stay."`
-	Directory snapshotDirectoryCmd `cmd:"" help:"Print or change the name of the hidden directory."`
+	Schedule  snapshotScheduleCmd  `cmd:"" help:"Print or change when snapshots are taken, and how many stay."`
+	Directory snapshotDirectoryCmd `cmd:"" help:"Print or change the name of the hidden directory .snapshot."`
 }
 
 func (snapshotCmd) Help() string {
@@ -56,18 +53,16 @@ func (c snapshotListCmd) operate(p *process, o *operator.Operator) error {
 		return err
 	}
 	if c.JSON {
-		s := now.Schedule
 		return p.printJSON(map[string]any{
 			"snapshots": server.DescribeSnapshots(now), "bytes": now.Bytes, "directory": more.Directory, "restoring": more.Progress.State.Running(),
-			"schedule": map[string]uint32{"every_seconds": s.Every, "hourly": s.Hourly, "daily": s.Daily, "weekly": s.Weekly},
+			"schedule": scheduleAsJSON(now.Schedule),
 		})
 	}
 	if len(now.Snapshots) == 0 {
 		fmt.Fprintf(p.stdout, "there are no snapshots; bfsd snapshot create NAME takes one\n%s\n", scheduleText(now))
 		return nil
 	}
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "name\ttaken\tby\tholds\twith all older ones")
+	table := terminal.NewTable(p.stdout, "name", "taken", "by", "holds", "with all older ones")
 	sum := uint64(0)
 	for _, s := range now.Snapshots {
 		by := "operator"
@@ -75,17 +70,20 @@ func (c snapshotListCmd) operate(p *process, o *operator.Operator) error {
 			by = "schedule"
 		}
 		sum += s.Bytes
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", s.Name, localTime(s.Taken), by, terminal.Size(s.Bytes), terminal.Size(sum))
+		table.Row(s.Name, localTime(s.Taken), by, terminal.Size(s.Bytes), terminal.Size(sum))
 	}
-	fmt.Fprintf(w, "\nbfsd snapshot delete --dry-run NAME says what deleting frees\n%s\n", scheduleText(now))
+	if err := table.Flush(); err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "\nbfsd snapshot delete --dry-run NAME says what deleting frees\n%s\n", scheduleText(now))
 	if more.Progress.State.Running() {
 		doing := "is running"
 		if more.Waiting {
 			doing = "waits for space"
 		}
-		fmt.Fprintf(w, "%s %s: %s\n", restoreCommand(more.Order), doing, progressWords(more.Progress))
+		fmt.Fprintf(p.stdout, "%s %s: %s\n", restoreCommand(more.Order), doing, progressWords(more.Progress))
 	}
-	return w.Flush()
+	return nil
 }
 
 // describeOrDefault is DescribeSnapshots, also for a cluster that is not upgraded to release 0.4 yet, and for a key that is no operator's.
@@ -101,6 +99,10 @@ func describeOrDefault(o *operator.Operator) (*fsstate.DescribeSnapshotsResult, 
 
 func localTime(t fsstate.Time) string {
 	return time.Unix(0, int64(t)).Format("2006-01-02 15:04:05 MST")
+}
+
+func scheduleAsJSON(s fsstate.Schedule) map[string]uint32 {
+	return map[string]uint32{"every_seconds": s.Every, "hourly": s.Hourly, "daily": s.Daily, "weekly": s.Weekly}
 }
 
 func scheduleText(now *fsstate.GetSnapshotsResult) string {
@@ -121,7 +123,7 @@ func scheduleWords(s fsstate.Schedule) string {
 	case s.Every%3600 == 0:
 		n, unit = s.Every/3600, "hour"
 	}
-	every := strings.TrimPrefix(fmt.Sprint(n, " ", english.PluralWord(int(n), unit, "")), "1 ")
+	every := strings.TrimPrefix(terminal.Count(n, unit), "1 ")
 	return fmt.Sprintf("a snapshot is taken every %s, and %d hourly, %d daily and %d weekly ones stay", every, s.Hourly, s.Daily, s.Weekly)
 }
 
@@ -176,6 +178,7 @@ func (c snapshotKeepCmd) operate(p *process, o *operator.Operator) error {
 
 type snapshotDirectoryCmd struct {
 	Name string `arg:"" optional:"" nonempty:"" placeholder:"NAME" help:"The new name, such as .old-files."`
+	JSON bool   `name:"json" help:"Print one JSON object instead of the name."`
 	operatorFlags
 }
 
@@ -202,6 +205,9 @@ func (c snapshotDirectoryCmd) operate(p *process, o *operator.Operator) error {
 	now, err := describeOrDefault(o)
 	if err != nil {
 		return err
+	}
+	if c.JSON {
+		return p.printJSON(map[string]string{"directory": now.Directory})
 	}
 	fmt.Fprintln(p.stdout, now.Directory)
 	return nil

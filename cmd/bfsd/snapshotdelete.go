@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dustin/go-humanize/english"
-
 	"bfsd/fsstate"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
@@ -18,8 +16,8 @@ type snapshotDeleteCmd struct {
 	Names  []string `arg:"" optional:"" name:"name" placeholder:"NAME" help:"The snapshots to delete."`
 	UpTo   string   `xor:"which" placeholder:"NAME" help:"Delete this snapshot and all older ones."`
 	All    bool     `xor:"which" help:"Delete all snapshots. The schedule goes on."`
-	Yes    bool     `help:"Do not ask before --up-to or --all deletes. Only a terminal is asked."`
 	DryRun bool     `help:"Delete nothing, but say which snapshots would go, and what that would free."`
+	yesFlag
 	operatorFlags
 }
 
@@ -62,8 +60,8 @@ func (c snapshotDeleteCmd) confirm(p *process, o *operator.Operator, names []str
 		return err
 	case now.Progress.State.Running() && slices.Contains(names, now.Order.Snapshot):
 		return fmt.Errorf("%s is being restored, so nothing was deleted: wait for that, or stop it with bfsd snapshot restore --cancel", now.Order.Snapshot)
-	case !c.Yes && len(c.Names) == 0 && slices.ContainsFunc(names, func(name string) bool { return name != c.UpTo }):
-		return p.confirm("This deletes " + countedNames(names))
+	case len(names) > 0:
+		return c.ask(p, "This deletes "+countedNames(names))
 	}
 	return nil
 }
@@ -91,7 +89,7 @@ func countedNames(names []string) string {
 	if len(names) == 0 {
 		return "no snapshot"
 	}
-	return english.Plural(len(names), "snapshot", "") + ": " + strings.Join(names, " ")
+	return terminal.Count(len(names), "snapshot") + ": " + strings.Join(names, " ")
 }
 
 // choose returns the names to delete, each once.

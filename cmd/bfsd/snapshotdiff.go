@@ -22,7 +22,7 @@ type snapshotDiffCmd struct {
 }
 
 func (snapshotDiffCmd) Help() string {
-	return `Each line begins with added, removed, renamed, changed (the contents) or attributes (only the owner, group, mode, mtime or extended attributes). Directories end in a slash. The contents of a renamed directory are not listed.`
+	return `Each line begins with added, removed, renamed, changed (the contents) or attributes (only the owner, group, mode, mtime, ACL or xattrs). Directories end in a slash. The contents of a renamed directory are not listed.`
 }
 
 // changeJSON is a change for programs. JSON cannot hold a path that is not UTF-8, so that comes in base64 too.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"bfsd/fsstate"
@@ -16,7 +15,7 @@ type snapshotRestoreCmd struct {
 	Name   string `arg:"" optional:"" placeholder:"NAME" help:"The snapshot."`
 	Path   string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"A file or directory, from the root of the file system: /home/alice (default: everything)."`
 	To     string `nonempty:"" placeholder:"PATH" help:"Put it at this new path, and leave the present one as it is."`
-	Yes    bool   `help:"Restore although files come into another export than they were in."`
+	Force  bool   `aliases:"yes" help:"Restore although files come into another export than they were in."`
 	Cancel bool   `help:"Stop the restore that is running, where it is."`
 	operatorFlags
 }
@@ -34,7 +33,7 @@ func (c snapshotRestoreCmd) operate(p *process, o *operator.Operator) error {
 	if c.Cancel {
 		return cancelRestore(p, o)
 	}
-	order, err := o.BeginRestore(fsstate.RestoreOrder{Snapshot: c.Name, Path: cmp.Or(c.Path, "/"), To: c.To, Open: c.Yes})
+	order, err := o.BeginRestore(fsstate.RestoreOrder{Snapshot: c.Name, Path: cmp.Or(c.Path, "/"), To: c.To, Open: c.Force})
 	if err != nil {
 		return err
 	}
@@ -57,8 +56,8 @@ func (c snapshotRestoreCmd) checkFlags() error {
 		return errors.New("give either the name of a snapshot, which bfsd snapshot list shows, or --cancel alone")
 	}
 	for _, path := range []string{c.Path, c.To} {
-		if path != "" && !strings.HasPrefix(path, "/") || len(path) > fsstate.PathMax {
-			return fmt.Errorf("%.100q: a path begins with / at the root of the file system, and has %d bytes at most", path, fsstate.PathMax)
+		if _, err := quotaPath(path); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -81,7 +80,7 @@ func reportRestore(p *process, end *fsstate.DescribeSnapshotsResult) error {
 		fmt.Fprintln(p.stdout, "the file system is full; once you have checked the files, bfsd status names the snapshots to delete")
 	}
 	if done.Skipped > 0 {
-		return fmt.Errorf("%d names were not restored, because an export or a user has taken them; bfsd snapshot diff %s lists the differences", done.Skipped, order.Snapshot)
+		return fmt.Errorf("the restore has skipped %s that an export or a user has taken; bfsd snapshot diff %s lists the differences", terminal.Count(done.Skipped, "name"), order.Snapshot)
 	}
 	return nil
 }
@@ -127,7 +126,7 @@ func cancelRestore(p *process, o *operator.Operator) error {
 }
 
 func progressWords(r fsstate.RestoreProgress) string {
-	return fmt.Sprintf("%d names checked, %d removed, %d restored, %s copied", r.Checked, r.Removed, r.Restored, terminal.Size(r.Copied))
+	return fmt.Sprintf("%s checked, %d removed, %d restored, %s copied", terminal.Count(r.Checked, "name"), r.Removed, r.Restored, terminal.Size(r.Copied))
 }
 
 // restoreCommand returns the command line of an order.

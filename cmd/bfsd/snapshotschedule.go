@@ -21,6 +21,7 @@ type snapshotScheduleCmd struct {
 	Weekly *uint32        `placeholder:"N" help:"The same for weeks, which begin on Monday."`
 	Off    bool           `help:"Take no more snapshots. Those that exist stay until they are deleted."`
 	Yes    bool           `help:"Do not ask if the new schedule deletes snapshots that the old one keeps. Only a terminal is asked."`
+	JSON   bool           `name:"json" help:"Print one JSON object instead of text."`
 	operatorFlags
 }
 
@@ -56,6 +57,9 @@ func (c snapshotScheduleCmd) Run(p *process) error {
 	}
 	if err != nil {
 		return err
+	}
+	if c.JSON {
+		return p.printJSON(map[string]any{"schedule": scheduleAsJSON(after.Schedule), "will_delete": append([]string{}, dropped...)})
 	}
 	if len(dropped) > 0 {
 		fmt.Fprintf(p.stdout, "the schedule will delete %s\n", countedNames(dropped))

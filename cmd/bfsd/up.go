@@ -98,7 +98,7 @@ func (c upCmd) configPath() string { return filepath.Join(c.Dir, "cluster.toml")
 
 func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	cluster, nfsAddr := local.Config, local.NFS
-	fmt.Fprintf(p.stdout, "%d replicas (%d may be faulty), durability %s, data in %s\n", cluster.N(), cluster.F(), cluster.Durability, c.Dir)
+	fmt.Fprintf(p.stdout, "%s, durability %s, data in %s\n", groupText(cluster.N(), cluster.F()), cluster.Durability, c.Dir)
 	if local.Here() < cluster.N() {
 		fmt.Fprintf(p.stdout, "  This runs the gateway and %d of the replicas; the others keep their data where they run.\n", local.Here())
 	}

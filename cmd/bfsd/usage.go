@@ -17,7 +17,7 @@ const (
 	wrongUsage   = "bfsd %s: %s\nRun bfsd %[1]s --help for its usage."
 	healthAdvice = "bfsd status shows the replicas and the space in use, and bfsd doctor says what is wrong"
 	listAdvice   = "bfsd status lists the replicas; see also bfsd gateway list, bfsd export-policy show, bfsd snapshot list and bfsd quota show"
-	exportAdvice = "bfsd export-policy show lists the exported directories, and bfsd export --output FILE writes a backup of all files"
+	exportAdvice = "bfsd export-policy show lists the exported directories, and bfsd backup create --output FILE writes a backup of all files"
 )
 
 // otherWords answer what newcomers type, and what is no command.
@@ -30,8 +30,8 @@ var otherWords = map[string]string{
 		"\nBy NFS version 3:\n  " +
 		frontendFlags{Rpcbind: server.RpcbindOff, Frontend: server.FrontendLibrary}.mountCommand("127.0.0.1:12049", false),
 	"umount":   "the system's own umount does that, as root: umount /mnt",
-	"add":      "bfsd gateway add NAME lets another machine mount the files",
-	"remove":   "bfsd gateway remove NAME refuses a gateway, backup or operator",
+	"add":      "bfsd gateway add NAME lets another client host mount the files, and bfsd operator add NAME adds an operator",
+	"remove":   "bfsd gateway remove NAME revokes a gateway, and bfsd operator remove NAME an operator",
 	"health":   healthAdvice,
 	"check":    healthAdvice,
 	"info":     healthAdvice,
@@ -42,19 +42,15 @@ var otherWords = map[string]string{
 	"members":  listAdvice,
 	"exports":  exportAdvice,
 	"exportfs": exportAdvice,
-	"logs":     "bfsd log shows who has changed files. Servers log to standard error; for services of the guide, run journalctl -u bfsd-gateway or -u bfsd-replica@I",
-	"backup":   "bfsd export --output FILE writes a backup",
-	"restore":  "bfsd import FILE --dir DIR --hosts A,B,C,D makes a new cluster of a backup",
+	"logs":     "bfsd audit log shows who has changed files. Servers log to standard error; for services of the guide, run journalctl -u bfsd-gateway or -u bfsd-replica@I",
+	"restore":  "bfsd snapshot restore NAME PATH brings files back in a running cluster, and bfsd backup restore FILE --dir DIR --hosts A,B,C,D makes a new cluster from a backup",
+	"verify":   "bfsd backup verify FILE checks a backup",
+	"watch":    "bfsd audit log --follow PATH prints changes of files as they happen, and bfsd status --watch follows the replicas",
 }
 
 // argumentFlags are the flags for what newcomers write as an argument, by command.
 var argumentFlags = map[string]string{
-	"up": "dir", "replica": "id", "status": "config", "wait": "id", "export": "output", "key replace": "member", "key make": "member", "resize": "max-bytes", "fsck": "id",
-}
-
-// otherFlags are the flags that newcomers look for under other names. The first one that the command has is meant.
-var otherFlags = map[string][]string{
-	"--port": {"nfs"}, "--host": {"hosts", "nfs"}, "--address": {"nfs"}, "--listen": {"nfs"}, "--size": {"max-bytes"}, "--dir": {"config", "out"}, "--data": {"dir"}, "--config": {"dir"}, "--id": {"member"}, "--file": {"output", "out"},
+	"up": "dir", "replica": "id", "status": "config", "wait": "id", "export": "output", "backup create": "output", "resize": "max-bytes", "fsck": "id",
 }
 
 // How kong refuses a command line.
@@ -63,7 +59,7 @@ var (
 	wrongValue         = regexp.MustCompile(`^(--[a-z-]+): (".*)`)                      // an error of package parse
 	missingArgument    = regexp.MustCompile(`^expected "(<[a-z-]+>)`)
 	unexpectedArgument = regexp.MustCompile(`^unexpected argument (.*?)(, did you mean .*)?$`)
-	unknownFlag        = regexp.MustCompile(`^unknown flag (--[a-z-]+)$`)
+	unknownFlag        = regexp.MustCompile(`^unknown flag (\S+?)(, did you mean .*)?$`)
 )
 
 // commandName is the name of the command that a command line selects, without those that it selects by default; "" for none.
@@ -87,8 +83,10 @@ func explainUsage(args []string, err error) string {
 		return "bfsd: " + terminal.Visible(err.Error())
 	}
 	name := commandName(parse.Context)
-	if name == "" && unknownFlag.MatchString(err.Error()) {
-		return fmt.Sprintf("bfsd: %s; the flags of a command come after its name, as in bfsd status --config FILE\nRun bfsd --help for all commands.", terminal.Visible(err.Error()))
+	unknown := unknownFlag.FindStringSubmatch(err.Error())
+	if name == "" && unknown != nil {
+		return fmt.Sprintf("bfsd: %s; the flags of a command come after its name, as in bfsd status --config FILE\nRun bfsd --help for all commands.",
+			terminal.Visible(explainFlag(unknown[1], parse.Context.Flags())))
 	}
 	if name == "" {
 		return fmt.Sprintf("bfsd: %s\nRun bfsd --help for all commands.", terminal.Visible(err.Error()))
@@ -127,13 +125,23 @@ func explainParse(name string, err *kong.ParseError) string {
 		}
 	}
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
-		for _, other := range otherFlags[m[1]] {
-			if f := flags[other]; f != nil {
-				return fmt.Sprintf("unknown flag %s; perhaps you mean --%s %s", m[1], other, f.FormatPlaceHolder())
-			}
-		}
+		return explainFlag(m[1], err.Context.Flags())
 	}
 	return text
+}
+
+// explainFlag refuses an unknown flag. It drops kong's guess, which may be far off and may do harm.
+func explainFlag(typed string, flags []*kong.Flag) string {
+	text := "unknown flag " + typed
+	meant := suggestFlag(typed, flags)
+	if meant == nil {
+		return text
+	}
+	text += "; perhaps you mean --" + meant.Name
+	if meant.IsBool() {
+		return text
+	}
+	return text + " " + meant.FormatPlaceHolder()
 }
 
 // archiveName matches what can only be meant as the file of a backup.
@@ -154,7 +162,7 @@ func adviseOnArgument(name, word string, command *kong.Node, flags map[string]*k
 	switch {
 	case len(subcommands) > 0:
 		return "its commands are " + strings.Join(subcommands, ", ")
-	case name == "export" && !archiveName.MatchString(word):
+	case argumentFlags[name] == "output" && !archiveName.MatchString(word):
 		return exportAdvice
 	case flags["hosts"] != nil:
 		return "lists have commas and no spaces, as in --hosts a,b,c,d"
@@ -162,7 +170,7 @@ func adviseOnArgument(name, word string, command *kong.Node, flags map[string]*k
 		return ""
 	case word == "status":
 		return healthAdvice
-	case otherWords[word] != "" && meant.Name != "member": // a member may be called backup
+	case otherWords[word] != "":
 		return otherWords[word]
 	case meant.Target.Kind() != reflect.String && !strings.ContainsAny(word, "0123456789"):
 		return ""

@@ -191,6 +191,9 @@ func (c Export) free() error {
 	if _, err := os.Stat(filepath.Dir(c.Output)); err != nil { // known before the copy, which may take long
 		return fmt.Errorf("writing the backup to %s: there is no such directory, or it is closed: %w", c.Output, err)
 	}
+	if err := checkWritable(c.place()); err != nil {
+		return fmt.Errorf("writing the backup to %s: %w; choose another --output", c.Output, err)
+	}
 	return nil
 }
 

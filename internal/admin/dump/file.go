@@ -38,6 +38,20 @@ func WriteFile(ctx context.Context, path string, write func(io.Writer) error) (s
 	return count.n, nil
 }
 
+// checkWritable fails unless a file can be made in a directory. Only an attempt shows that: root
+// passes the permission bits, but not a read-only mount or a server that squashes it.
+func checkWritable(dir string) error {
+	probe, err := os.CreateTemp(dir, ".bfsd-probe-")
+	var failed *fs.PathError
+	if errors.As(err, &failed) { // its path is the probe's, which the user does not know
+		return fmt.Errorf("no file can be made in %s: %w", dir, failed.Err)
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
+}
+
 var errReplaced = errors.New("another process has replaced the file")
 
 // writeSecret writes and syncs a file that only this user can read. It removes the file after an

@@ -47,6 +47,9 @@ func (s Source) Release() {
 // Open opens the archive. Pages that leave memory are read from it again, unless it is compressed
 // or comes through a pipe.
 func (c Import) Open() (in Source, err error) {
+	if err := c.checkPaths(); err != nil {
+		return in, err
+	}
 	in.File = os.Stdin
 	if c.Archive != "-" {
 		if info, err := os.Stat(c.Archive); err == nil && info.IsDir() {
@@ -67,6 +70,22 @@ func (c Import) Open() (in Source, err error) {
 	}
 	in.Pages = spill.Beside(c.place())
 	return in, nil
+}
+
+// checkPaths finds a wrong --trust or --dir before the archive is read, which may take hours.
+func (c Import) checkPaths() error {
+	if c.Trust != "" {
+		if _, err := c.trustedFile(); err != nil {
+			return err
+		}
+	}
+	if c.Check {
+		return nil
+	}
+	if err := checkWritable(c.place()); err != nil {
+		return fmt.Errorf("writing the new cluster to %s: %w; choose another --dir", c.Dir, err)
+	}
+	return nil
 }
 
 // place is a directory for files that do not fit into memory: on the disk of the new cluster, which

@@ -57,13 +57,17 @@ func (c Import) unproven(why string) error {
 		"Without --trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
 }
 
+func (c Import) trustedFile() (*config.Cluster, error) {
+	if _, err := os.Stat(c.Trust); err != nil {
+		return nil, fmt.Errorf("looking for the old cluster's cluster.toml (--trust): %w", err)
+	}
+	return LoadCluster(c.Trust)
+}
+
 // trustedHistory returns the trusted file with its stored chain, and with the archive's links that
 // these prove. It stores none of the archive's, and asks no replica.
 func (c Import) trustedHistory(own history) (history, error) {
-	if _, err := os.Stat(c.Trust); err != nil {
-		return history{}, fmt.Errorf("looking for the old cluster's cluster.toml (--trust): %w", err)
-	}
-	file, err := LoadCluster(c.Trust)
+	file, err := c.trustedFile()
 	if err != nil {
 		return history{}, err
 	}

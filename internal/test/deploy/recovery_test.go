@@ -378,7 +378,7 @@ func (r *rescuer) lostOperator() {
 	begun.command("bfsd deploy").do()
 	found := r.do(r.script(finish))
 	r.fail(r.script(finish)) // after a later theft, it would end nobody's access
-	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `d\.example`, `office, the TLS authority is missing`} {
+	for _, want := range []string{`spy +gateway +0`, `laptop +gateway +2`, `mirror +backup`, `d\.example`, `office, the certificate authority \(CA\) is missing`} {
 		if !regexp.MustCompile(want).MatchString(found.text) {
 			r.t.Errorf("the list lacks %q:\n%s", want, found.text)
 		}

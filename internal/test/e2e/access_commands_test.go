@@ -47,7 +47,7 @@ var accessCommands = []accessCommand{
 		undo:    editPolicy(`\z`, "\n"+publicExport),
 	},
 	{
-		name: "tls enable", do: typed("tls enable hub nas.example"), says: []string{"nas.example, files.example", `still trusts the authority "an authority"`},
+		name: "tls enable", do: typed("tls enable hub nas.example"), says: []string{"nas.example, files.example", `still trusts the CA "an authority"`},
 		changes: accessFacts{"hosts": "files.example nas.example"},
 		undo: func(c *administered) string {
 			defer c.trustOwnAuthority()

@@ -11,31 +11,35 @@ import (
 	"bfsd/replica"
 )
 
-type exportCmd struct {
+type backupCreateCmd struct {
 	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete, and is compressed if its name ends in .gz or .zst."`
 	Force    bool          `help:"Overwrite FILE if it exists."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
 	Mirror   string        `placeholder:"DIR" nonempty:"" help:"Back up the state in this directory of bfsd mirror. That needs no cluster, cluster.toml or key."`
-	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd import."`
-	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd import accepts it only without --trust."`
+	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify."`
+	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd backup restore accepts it only without --trust."`
 	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
 	keyFlags
 }
 
-func (exportCmd) Help() string {
-	return `Copies the state of a running cluster, while it serves, and writes it as a tar archive: GNU tar, unlike that of BusyBox, unpacks all of it (tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files), bfsd import makes a new cluster of it. Everything that was acknowledged before the export began is in it, and so are the snapshots, which only bfsd import restores.
+func (backupCreateCmd) Help() string {
+	return `Writes all files and snapshots of a cluster to a tar archive, while users go on working. Every write that was acknowledged before the backup began is in it. Check it with bfsd backup verify.
 
-No replica is trusted: every piece is checked against the digest of the whole, which f+1 replicas signed; the signatures go into the archive, and so does the chain of signed changes if bfsd member has changed the replicas. The key is that of a client with backup = true in cluster.toml (backup-ID/key, which bfsd init made). Whoever has it, or the archive, can read every file: keep both like a root password.
+bfsd backup restore makes a new cluster from the archive. GNU tar, unlike that of BusyBox, also unpacks its files, without the snapshots:
+
+  tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files
+
+No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Whoever has that key, or the archive, can read every file: keep both like a root password.
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 
 Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged, or damaged: FILE then has the rest, and the losses are named; 1: anything else.`
 }
 
-func (c exportCmd) Run(p *process) error {
+func (c backupCreateCmd) Run(p *process) error {
 	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil || c.Dir != "") {
 		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with none of --newest, --stopped and --dir"))
 	}
@@ -49,18 +53,18 @@ func (c exportCmd) Run(p *process) error {
 	}
 	at, problems, said := done.At, done.Problems, c.result(done.At, done.Signers)
 	if c.Snapshot != "" {
-		said = fmt.Sprintf("snapshot %s, root %x; bfsd import accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
+		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
 	}
 	out := p.stdout
 	if c.Output == "-" { // the archive has gone there
 		out = p.stderr
 	}
-	fmt.Fprintf(out, "%s: %s, %d inodes, %s\n", c.Output, terminal.Size(done.Bytes), done.Files, said)
+	fmt.Fprintf(out, "%s: %s, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
 	if at.Missing != 0 {
 		return fmt.Errorf("the backup is written, but all changes from batch %d on are missing, because replica %d's disk lacks that batch; back up another replica's disk, too", at.Missing, *c.Stopped)
 	}
 	if len(problems) > 0 {
-		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd import will refuse it; the first of %d problems: %w", len(problems), problems[0])
+		return fmt.Errorf("the backup is written, but the file system that the replicas agreed on is not sound, and bfsd backup restore will refuse it; it has %s, such as: %w", terminal.Count(len(problems), "problem"), problems[0])
 	}
 	if done.Lost > 0 && c.Mirror != "" {
 		return exit.With(exit.Damaged, fmt.Errorf("the backup is written, but lacks %s that the damaged mirror has lost, as listed above", terminal.Size(done.Lost)))
@@ -72,17 +76,17 @@ func (c exportCmd) Run(p *process) error {
 }
 
 // result says which state the backup has, what proves it, and what may be missing.
-func (c exportCmd) result(at replica.Stored, signers dump.Signers) string {
+func (c backupCreateCmd) result(at replica.Stored, signers dump.Signers) string {
 	if signers.None() && c.Stopped != nil {
-		restores := "bfsd import restores them only without --trust"
+		restores := "bfsd backup restore restores them only without --trust"
 		if at.Signed == 0 || c.Snapshot != "" {
-			restores = "bfsd import accepts this backup only without --trust"
+			restores = "bfsd backup restore accepts this backup only without --trust"
 		}
 		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so %s",
 			at.Seq, at.Root[:], at.Signed, *c.Stopped, restores)
 	}
 	if signers.None() && c.Mirror != "" {
-		return fmt.Sprintf("what is left of checkpoint %d, root %x; nobody has signed that, so bfsd import accepts it only without --trust", at.Seq, at.Root[:])
+		return fmt.Sprintf("what is left of checkpoint %d, root %x; nobody has signed that, so bfsd backup restore accepts it only without --trust", at.Seq, at.Root[:])
 	}
 	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], signers)
 	if c.Newest {

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"bfsd/internal/admin/dump"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
+	"bfsd/replica/config"
+)
+
+type backupRestoreCmd struct {
+	archiveFlags
+
+	Dir            string        `placeholder:"DIR" help:"Write the new cluster here; DIR must not hold one. Required."`
+	Hosts          []string      `placeholder:"HOST" help:"The new replicas' machines, one for each: 4, 7, 10 or 13 names or addresses. Required."`
+	Port           int           `default:"12050" help:"As for bfsd init (${default})."`
+	Listen         string        `placeholder:"ADDRESS" help:"As for bfsd init."`
+	Gateways       []string      `default:"gateway" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	Backups        []string      `default:"backup" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	Operators      []string      `default:"operator" placeholder:"NAME" help:"As for bfsd init (${default})."`
+	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let only NFS clients on these networks mount the replicas directly, as far as the backup's export policy allows."`
+	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
+	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
+	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
+	Seal           string        `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"As for bfsd init."`
+	MaxBytes       parse.Bytes   `placeholder:"SIZE" help:"The new file system's size (default: as in the backup)."`
+	MaxFiles       uint64        `placeholder:"N" help:"The most files, directories and links it holds (default: as in the backup)."`
+}
+
+func (backupRestoreCmd) Help() string {
+	return `Checks a backup as bfsd backup verify does. Then it makes a new cluster with new keys, as bfsd init does, whose replicas start with the files of the backup. It needs --dir and --hosts. To bring files back in a running cluster, use bfsd snapshot restore instead.
+
+Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd deploy copies that file to the replicas' machines; by hand, put it beside cluster.toml. On one machine, bfsd up --dir DIR runs the cluster.
+
+The export policy of the old cluster stays in force, for front ends with the same names. The command names each export that loses one. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
+
+Exit code 0: success; 5: the file is damaged, forged or no backup; 1 or 2: any other error, also if --trust names a file with other keys than those that signed the backup.`
+}
+
+// importCmd is the older name of two commands.
+type importCmd struct {
+	backupRestoreCmd
+	Check bool `help:"Only check the backup, as bfsd backup verify does."`
+}
+
+func (c importCmd) Run(p *process) error {
+	if c.Check {
+		return backupVerifyCmd{archiveFlags: c.archiveFlags}.Run(p)
+	}
+	return c.backupRestoreCmd.Run(p)
+}
+
+func (c backupRestoreCmd) Run(p *process) error {
+	flags := clusterFlags{
+		Dir: c.Dir, Hosts: c.Hosts, Port: c.Port, Listen: c.Listen, Gateways: c.Gateways, Backups: c.Backups, Operators: c.Operators,
+		NFSClients: c.NFSClients, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Seal: c.Seal,
+	}
+	if err := flags.checkRestore(); err != nil {
+		return err
+	}
+	job := dump.Import{Archive: c.Archive, Trust: c.Trust, Dir: c.Dir}
+	in, err := job.Open()
+	if err != nil {
+		return err
+	}
+	defer in.Release()
+	v, err := verifyBackup(p, job, in)
+	if err != nil {
+		return err
+	}
+	v.report.print(p)
+	limits := config.Limits{MaxBytes: uint64(c.MaxBytes), MaxInodes: c.MaxFiles, Duplicates: v.cluster.Limits.Duplicates}
+	cluster, notes, err := dump.NewCluster(p.ctx, clusterdir.Plan(flags), limits, v.cluster, v.State, in.Pages)
+	if err != nil {
+		return err
+	}
+	flags.printMembers(p, cluster)
+	for _, note := range notes {
+		fmt.Fprintf(p.stdout, "  %s\n", terminal.Visible(note))
+	}
+	if !onlyHere(cluster) {
+		fmt.Fprintf(p.stdout, "  copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
+	}
+	offerDeploy(p, cluster, "\nNext, start the replicas as services (on the old cluster's machines, add --restore)", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
+	return nil
+}
+
+// checkRestore finds wrong flags before the archive is read, which may take hours.
+func (c clusterFlags) checkRestore() error {
+	if c.Dir == "" || len(c.Hosts) == 0 {
+		return exit.With(exit.Usage, errors.New("--dir and --hosts are missing: where to write the new cluster, and its machines; bfsd backup verify needs neither"))
+	}
+	plan := clusterdir.Plan(c)
+	if err := plan.Check(); err != nil {
+		return err
+	}
+	if _, _, err := plan.Passphrases(); err != nil {
+		return err
+	}
+	_, _, err := config.Generate(plan.Options(config.Limits{}))
+	return err
+}

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
+	"bfsd/replica/config"
+)
+
+type gatewayRemoveCmd struct{ removeClientFlags }
+
+func (gatewayRemoveCmd) Help() string {
+	return `The replicas refuse the gateway from the next operation on, whatever cluster.toml says, and never reuse its number. No restart is needed. The command also accepts an operator or a backup key.`
+}
+
+func (c gatewayRemoveCmd) operate(p *process, o *operator.Operator) error {
+	return c.remove(p, o, anyRole)
+}
+
+// removeClientFlags belong to the commands that revoke a gateway, an operator or a backup key.
+type removeClientFlags struct {
+	Member string `arg:"" nonempty:"" help:"Its name or number, as bfsd key show lists them."`
+	yesFlag
+	operatorFlags
+}
+
+func (c removeClientFlags) remove(p *process, o *operator.Operator, role string) error {
+	members, err := o.Members()
+	if err != nil {
+		return err
+	}
+	// If the replicas do not know the member, RemoveClient fails, or finishes an interrupted removal.
+	m := findMember(members, c.Member)
+	if m != nil {
+		if err := c.approve(p, m, role); err != nil {
+			return err
+		}
+	}
+	removed, err := o.RemoveClient(c.Member)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(p.stdout, "the replicas refuse client %d, %s\n", removed.ID, removed.Name)
+	if role == anyRole && !slices.ContainsFunc(o.Cluster.Clients, func(g config.Client) bool { return g.IsGateway() }) {
+		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", terminal.OwnName(), terminal.Quote(c.Config))
+	}
+	return nil
+}
+
+// approve fails if the member has another role, or if the user wants to keep it.
+func (c removeClientFlags) approve(p *process, m *operator.Member, role string) error {
+	who := fmt.Sprintf("%s (%s %d)", terminal.Printable(m.Name), strings.Join(m.Roles, " and "), m.ID)
+	if !hasRole(m, role) {
+		return exit.With(exit.Usage, fmt.Errorf("%s is no %s, so nothing was changed; bfsd gateway list shows each member's role", who, role))
+	}
+	return c.ask(p, "This revokes the key of "+who+" for good.")
+}
+
+// findMember returns the member with a name, or else that with a number, as operator.Client does.
+// It returns nil if there is none.
+func findMember(members []operator.Member, text string) *operator.Member {
+	var named, numbered *operator.Member
+	number, err := strconv.ParseUint(text, 10, 32)
+	for i, m := range members {
+		if m.Name == text {
+			named = &members[i]
+		}
+		if err == nil && uint64(m.ID) == number {
+			numbered = &members[i]
+		}
+	}
+	return cmp.Or(named, numbered)
+}
