@@ -42,7 +42,8 @@ func (c machineAddCmd) checkFlags() error {
 	if !fsop.IsMachineName(c.Name) {
 		return fmt.Errorf("%q cannot be a machine's name: begin with a letter, and use at most 63 letters, digits, dots, hyphens and underscores", c.Name)
 	}
-	return nil
+	_, err := clusterPath(c.Export)
+	return err
 }
 
 func (c machineAddCmd) operate(p *process, o *operator.Operator) error {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	osuser "os/user"
-	"path"
 	"slices"
 	"strconv"
 
@@ -202,12 +201,15 @@ func (c quotaSetCmd) Run(p *process) error {
 	if c.namesDirs() {
 		return c.setDirs(p)
 	}
+	exported, err := clusterPath(c.Export)
+	if err != nil {
+		return err
+	}
 	o, err := c.open(p)
 	if err != nil {
 		return err
 	}
 	defer o.Close()
-	exported := path.Clean(c.Export)
 	if c.Export != "" {
 		err = o.SetExportQuota(exported, c.changeExport)
 	} else {

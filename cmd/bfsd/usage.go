@@ -125,9 +125,17 @@ func explainParse(name string, err *kong.ParseError) string {
 		}
 	}
 	if m := unknownFlag.FindStringSubmatch(text); m != nil {
-		return explainFlag(m[1], err.Context.Flags())
+		return explainFlag(m[1], flagsAt(err.Context))
 	}
 	return text
+}
+
+// flagsAt returns the flags that may follow where parsing has stopped.
+func flagsAt(c *kong.Context) []*kong.Flag {
+	if group := c.Selected(); group != nil && group.DefaultCmd != nil {
+		return append(c.Flags(), group.DefaultCmd.Flags...)
+	}
+	return c.Flags()
 }
 
 // explainFlag refuses an unknown flag. It drops kong's guess, which may be far off and may do harm.

@@ -15,7 +15,7 @@ const undoAdvice = "If stores were set aside, stop those replicas, run bfsd set-
 	"and start them: see docs/recovery.md#too-many-stores-were-set-aside."
 
 // An aged cluster that began again with its genesis file would lack all changes since.
-const forgottenGenesis = "Only if this cluster has never served, its replicas need the file genesis: see docs/backup.md#import."
+const forgottenGenesis = "Only if this cluster has never served, its replicas need the file genesis: see docs/backup.md#restore-a-backup."
 
 func lacksGenesis(damage string) bool { return strings.HasPrefix(damage, observe.NoGenesis) }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
@@ -265,7 +266,9 @@ func (c Export) place() string {
 
 // copy copies the state of a running cluster.
 func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.Keeper, service transfer.Target) (origin, error) {
-	clusterdir.Refresh(ctx, epochs, nil)
+	part, endPart := clusterdir.RefreshPart(ctx, c.Timeout)
+	clusterdir.Refresh(part, epochs, nil)
+	spent := endPart()
 	cluster := epochs.Chain().Cluster()
 	client := slices.IndexFunc(cluster.Clients, func(g config.Client) bool { return g.Backup })
 	if client < 0 {
@@ -293,7 +296,7 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// The timeout limits only the agreement: the time to copy depends on the amount of data.
-	slow := time.AfterFunc(c.Timeout, func() { cancel(errNoAnswer) })
+	slow := time.AfterFunc(c.Timeout-spent, func() { cancel(errNoAnswer) })
 	defer slow.Stop()
 	progress, finish := c.Progress("copying")
 	defer finish()
@@ -309,7 +312,8 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	copied, err := transfer.Copy(ctx, o)
 	switch cause := context.Cause(ctx); {
 	case err != nil && errors.Is(cause, errNoAnswer):
-		return origin{}, exit.With(exit.NoQuorum, fmt.Errorf("%w within %v; bfsd status shows which replicas answer%s", err, c.Timeout, afterTimeout))
+		step := strings.Replace(err.Error(), context.Canceled.Error(), fmt.Sprintf("no answer within %v", c.Timeout), 1) // nobody has interrupted it
+		return origin{}, exit.With(exit.NoQuorum, fmt.Errorf("%s; bfsd status shows which replicas answer%s", step, afterTimeout))
 	case err != nil:
 		return origin{}, err
 	}

@@ -50,7 +50,8 @@ type Operator struct {
 	self    epoch.Operator
 	epochs  *follow.Keeper
 	client  group
-	release func() // the key, and ctx
+	release func()        // the key, and ctx
+	spent   time.Duration // by Open; a call waits so much less, so that the first ends on time
 }
 
 // group executes operations: a client.Client, or a file system in a test.
@@ -61,7 +62,9 @@ type group interface {
 
 // Open connects to the cluster. ctx limits all calls.
 func Open(ctx context.Context, options Options) (*Operator, error) {
-	epochs, err := clusterdir.Follow(ctx, options.Config, options.Dial)
+	part, endPart := clusterdir.RefreshPart(ctx, options.Timeout)
+	epochs, err := clusterdir.Follow(part, options.Config, options.Dial)
+	spent := endPart()
 	if err != nil {
 		return nil, err
 	}
@@ -88,6 +91,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 		stop()
 		release()
 	}}
+	o.spent = spent
 	if err := o.dial(path); err != nil {
 		o.release()
 		return nil, err
@@ -134,7 +138,7 @@ type timed struct{ *Operator }
 
 // Invoke implements fsclient.Invoker.
 func (o timed) Invoke(ctx context.Context, op []byte, readOnly bool) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, o.options.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, o.options.Timeout-o.spent)
 	defer cancel()
 	result, err := o.client.Invoke(ctx, op, readOnly)
 	if !errors.Is(err, context.DeadlineExceeded) {

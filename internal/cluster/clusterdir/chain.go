@@ -47,6 +47,18 @@ func Refresh(ctx context.Context, epochs *follow.Keeper, dial transport.Dial) {
 	_ = epochs.RefreshWithin(ctx, dial, refreshTimeout)
 }
 
+// RefreshPart returns the part of a command's timeout in which it may Refresh, and a function that
+// ends that part and returns how long it took. The command's first wait must be shorter by so much,
+// or it would end late. The rest suffices for a quorum, also if one replica is silent.
+func RefreshPart(ctx context.Context, timeout time.Duration) (part context.Context, end func() time.Duration) {
+	began := time.Now()
+	part, cancel := context.WithTimeout(ctx, timeout/2)
+	return part, func() time.Duration {
+		cancel()
+		return min(time.Since(began), timeout/2)
+	}
+}
+
 // OpenChain opens the chain that commands keep beside a cluster.toml, if they may write there. It
 // uses no network.
 func OpenChain(file *config.Cluster, configPath string) (*follow.Keeper, error) {

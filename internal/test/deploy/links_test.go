@@ -116,11 +116,17 @@ func checkLinks(t *testing.T, pages []string) {
 	}
 }
 
+// formerHeading keeps the name of a renamed section, to which messages of releases link.
+var formerHeading = regexp.MustCompile(`(?m)^<a id="([a-z-]+)"></a>$`)
+
 // anchors are the names by which links reach the headings of a page, as GitHub and others derive them.
 func anchors(page string) map[string]bool {
 	names := map[string]bool{}
 	for _, m := range pageHeading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
 		names[strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-")] = true
+	}
+	for _, m := range formerHeading.FindAllStringSubmatch(page, -1) {
+		names[m[1]] = true
 	}
 	return names
 }
