@@ -31,6 +31,9 @@ func (s *Snapshot) Usage() (bytes, inodes uint64) { return s.state.Used(), s.sta
 // Limits returns the maximum number of bytes and inodes.
 func (s *Snapshot) Limits() (bytes, inodes uint64) { return s.state.BytesMax, s.state.InodesMax }
 
+// Usable returns how many bytes are in use when writes fail for lack of space.
+func (s *Snapshot) Usable() uint64 { return s.state.Limit() }
+
 // Exports returns the exports in force.
 func (s *Snapshot) Exports() []Export { return inodes.View{State: &s.state.State}.Policy().Exports }
 

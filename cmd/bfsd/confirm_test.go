@@ -51,6 +51,7 @@ func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
 		want          string
 	}{
 		{loseMost, "\n", exit.Usage, "This deletes 2 of the 3 files"},
+		{put + " --delete >said; test ! -s said", "n\n", exit.OK, "nothing was changed"},
 		{put + " --delete", "y\n", exit.OK, "deleted 2 files"},
 		{loseMost + " --yes", "", exit.OK, "deleted 2 files"},
 		{loseMost + " </dev/null", "", exit.OK, "deleted 2 files"},

@@ -94,7 +94,7 @@ func TestIPv6AddressesMayHaveBrackets(t *testing.T) {
 func TestStatusSaysWhy(t *testing.T) {
 	dir := initCluster(t)
 	code, out, _ := cliRun(t, "status", "--timeout", "1m", "--config", filepath.Join(dir, "cluster.toml"))
-	if code != exit.NoQuorum || !strings.Contains(out, "0 of 4 replicas up, 3 more needed") || !strings.Contains(out, "replica 2 does not answer at 127.0.0.1:11: dial tcp 127.0.0.1:11: connect: connection refused") {
+	if code != exit.NoQuorum || !strings.Contains(out, "0 of 4 replicas up, 3 more needed") || !strings.Contains(out, "replica 2 does not answer at 127.0.0.1:11: connection refused") {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }

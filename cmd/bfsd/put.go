@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"time"
 
 	"bfsd/internal/admin/put"
@@ -24,28 +23,29 @@ type putCmd struct {
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
 	Yes            bool          `help:"Do not ask before --delete deletes most files. Only a terminal is asked."`
 	Force          bool          `help:"Let --delete begin without counting or asking, even if the path or an export keeps none of its files. An empty source is still refused."`
-	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns."`
+	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns. One that matches nothing gets a warning."`
 	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`
 	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ. Those that only the cluster has fail it only with --delete."`
 	Timeout        time.Duration `default:"30s" help:"Give up if the cluster's first answer takes longer (${default})."`
 }
 
 func (putCmd) Help() string {
-	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, access control lists and users' extended attributes. It follows no symbolic link below the source or in the cluster, and deletes nothing without --delete. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
+	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, ACLs and users' extended attributes (xattrs). It follows no symbolic link below the source or in the cluster, and deletes nothing without --delete. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
 }
 
 func (c putCmd) Run(p *process) error {
 	if c.Key == "" {
 		return exit.With(exit.Usage, errors.New("--key FILE is missing: a gateway's key that no other process uses; bfsd gateway add NAME makes one"))
 	}
-	if !path.IsAbs(c.Path) {
-		return exit.With(exit.Usage, fmt.Errorf("%q must begin with /, the root of the cluster's file system", c.Path))
+	target, err := clusterPath(c.Path)
+	if err != nil {
+		return exit.With(exit.Usage, err)
 	}
 	exclude, err := put.ParsePatterns(c.Exclude)
 	if err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
 	}
-	if err := put.RefuseWholePaths(c.Exclude, c.Source, c.Path); err != nil {
+	if err := put.RefuseWholePaths(c.Exclude, c.Source, target); err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
 	}
 	conn, err := connect.Dial(connect.Options{Config: c.Config, Key: c.Key, ReadKey: keyFlags{PassphraseFile: c.PassphraseFile}.read, Log: p.log})
@@ -60,14 +60,16 @@ func (c putCmd) Run(p *process) error {
 
 	prints, answers, ended := make(chan func()), make(chan error), make(chan error)
 	o := put.Options{
-		Source: c.Source, Target: path.Clean(c.Path), Delete: c.Delete, Force: c.Force, Exclude: exclude, Timeout: c.Timeout,
+		Source: c.Source, Target: target, Delete: c.Delete, Force: c.Force, Exclude: exclude, Timeout: c.Timeout,
 		Tell: func(text string) { prints <- func() { fmt.Fprintln(p.stderr, text) } },
 		Plan: func(text string) { prints <- func() { fmt.Fprintln(p.stdout, text) } },
 	}
+	var declined error // the answer to the question
 	if !c.Yes {
 		o.Confirm = func(effect string) error {
 			prints <- func() { answers <- p.confirm(effect) }
-			return <-answers
+			declined = <-answers
+			return declined
 		}
 	}
 	if c.DryRun {
@@ -78,7 +80,8 @@ func (c putCmd) Run(p *process) error {
 	var stats put.Stats
 	go func() { ended <- put.Run(ctx, fsclient.Uncached(conn.Client), o, &stats) }()
 	err = watchPut(p, &stats, prints, ended)
-	if stats.Done.Files.Load() > 0 && ctx.Err() == nil && !errors.Is(err, put.ErrRefused) {
+	refused := declined != nil || errors.Is(err, put.ErrRefused)
+	if stats.Done.Files.Load() > 0 && ctx.Err() == nil && !refused {
 		fmt.Fprintln(p.stdout, c.summary(&stats)+c.extras(stats.Extra.Load()))
 	}
 	if n := stats.Excluded.Load(); n > 0 {
@@ -105,7 +108,8 @@ func watchPut(p *process, s *put.Stats, prints <-chan func(), ended <-chan error
 			if s.Counted.Load() {
 				left = fmt.Sprintf("about %v left", s.Left(time.Since(began)))
 			}
-			fmt.Fprintf(p.stderr, "%s%s of %s, %s%s", erase, amount(&s.Done), amount(&s.Total), left, end)
+			done := fmt.Sprintf("%d (%s)", s.Done.Files.Load(), terminal.Size(s.Done.Bytes.Load()))
+			fmt.Fprintf(p.stderr, "%s%s of %s, %s%s", erase, done, amount(&s.Total), left, end)
 		case err := <-ended:
 			fmt.Fprint(p.stderr, erase)
 			return err
@@ -114,29 +118,29 @@ func watchPut(p *process, s *put.Stats, prints <-chan func(), ended <-chan error
 }
 
 func amount(t *put.Tally) string {
-	return fmt.Sprintf("%d files (%s)", t.Files.Load(), terminal.Size(t.Bytes.Load()))
+	return fmt.Sprintf("%s (%s)", terminal.Inodes(t.Files.Load()), terminal.Size(t.Bytes.Load()))
 }
 
 // extras returns the summary's line about files that only the cluster had, if it needs one.
 func (c putCmd) extras(n uint64) string {
 	switch {
 	case c.Check && n > 0:
-		return fmt.Sprintf("\n%d more are only in the cluster", n)
+		return fmt.Sprintf("\nfound %d more only in the cluster", n)
 	case c.Check, !c.Delete:
 		return ""
 	case c.DryRun:
-		return fmt.Sprintf("\nwould delete %d files", n)
+		return "\nwould delete " + terminal.Inodes(n)
 	}
-	return fmt.Sprintf("\ndeleted %d files", n)
+	return "\ndeleted " + terminal.Inodes(n)
 }
 
 func (c putCmd) summary(s *put.Stats) string {
 	seen, changed := s.Done.Files.Load(), s.Changed.Files.Load()
 	switch {
 	case c.DryRun:
-		return fmt.Sprintf("would copy %d of %d files\nneeded at most: %s\nfree:           %s", changed, seen, amount(&s.Need), amount(&s.Free))
+		return fmt.Sprintf("would copy %d of %s\nneeded at most: %s\nfree:           %s", changed, terminal.Inodes(seen), amount(&s.Need), amount(&s.Free))
 	case c.Check:
-		return fmt.Sprintf("%d of %d files are equal", seen-s.Problems.Load(), seen)
+		return fmt.Sprintf("found %d of %s equal", seen-s.Problems.Load(), terminal.Inodes(seen))
 	}
-	return fmt.Sprintf("copied %d of %d files, and wrote %s", changed, seen, terminal.Size(s.Changed.Bytes.Load()))
+	return fmt.Sprintf("copied %d of %s, and wrote %s", changed, terminal.Inodes(seen), terminal.Size(s.Changed.Bytes.Load()))
 }

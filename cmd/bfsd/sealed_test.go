@@ -86,6 +86,9 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 			if code != exit.OK || !strings.Contains(out, "--passphrase-file") {
 				t.Errorf("exit code %d, or nobody learns how to use the new key:\n%s%s", code, out, errs)
 			}
+			if strings.Contains(errs, "does not accept") {
+				t.Errorf("the refusal of the old key is expected, and needs no warning:\n%s", errs)
+			}
 		})
 	}
 	for member, sealed := range map[string]bool{"operator-102": true, "backup-101": true, "gateway-100": true, "gateway-103": false, "gateway-104": true} {

@@ -79,7 +79,10 @@ func decode(data []byte, into any, strict func() bool) error {
 	}
 	if err := toml.NewDecoder(bytes.NewReader(typed.plain)).DisallowUnknownFields().Decode(into); err != nil {
 		if wrong, ok := errors.AsType[*toml.DecodeError](err); ok && typed.parser.Error() != nil {
-			line, _ := wrong.Position()
+			line, column := wrong.Position()
+			if r, ok := foreignCharacter(typed.plain, line, column); ok {
+				return fmt.Errorf("line %d: unexpected character %#U; %s", line, r, syntaxAdvice(typed.plain, line))
+			}
 			return fmt.Errorf("%w; %s", explain(err), syntaxAdvice(typed.plain, line))
 		}
 		return explain(err)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/pelletier/go-toml/v2/unstable"
 
@@ -102,6 +103,17 @@ func (t *typed) value(field string, n *unstable.Node) {
 }
 
 func (t *typed) line(n *unstable.Node) int { return t.parser.Shape(n.Raw).Start.Line }
+
+// foreignCharacter returns the character at a position, if it has several bytes. The decoder would
+// name its first byte as if that were Latin-1. Lines and columns count from 1, and columns in bytes.
+func foreignCharacter(data []byte, line, column int) (rune, bool) {
+	lines := strings.Split(string(data), "\n")
+	if line < 1 || line > len(lines) || column < 1 || column > len(lines[line-1]) {
+		return 0, false
+	}
+	r, size := utf8.DecodeRuneInString(lines[line-1][column-1:])
+	return r, size > 1
+}
 
 // syntaxAdvice says how to correct a line that is not TOML. Lines count from 1.
 func syntaxAdvice(data []byte, number int) string {

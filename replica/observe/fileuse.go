@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dustin/go-humanize"
-	"github.com/dustin/go-humanize/english"
+	"bfsd/internal/base/terminal"
 )
 
 // FileUse is how full the replicated file system is.
@@ -15,6 +14,10 @@ type FileUse struct {
 	BytesMax uint64 `json:"bytes_max"`
 	Files    uint64 `json:"files"` // including directories and links
 	FilesMax uint64 `json:"files_max"`
+
+	// BytesUsable is Bytes of a full file system: less than BytesMax by the reserve for removing
+	// files, and at most DiskRoom. It is 0 in releases before 0.10.
+	BytesUsable uint64 `json:"bytes_usable,omitempty"`
 
 	NearlyFullDirs uint64 `json:"nearly_full_dirs,omitempty"` // directories that have used 90 % of a quota or more
 
@@ -57,12 +60,22 @@ func (u *FileUse) limit() uint64 {
 }
 
 func (u *FileUse) String() string {
-	text := fmt.Sprintf("%s of %s used (%d %%), %s of %s files", humanize.IBytes(u.Bytes), humanize.IBytes(u.limit()),
-		percent(u.Bytes, u.limit()), humanize.Comma(int64(min(u.Files, 1<<62))), humanize.Comma(int64(min(u.FilesMax, 1<<62))))
+	text := fmt.Sprintf("%s, %d of %s", u.space(), u.Files, terminal.Inodes(u.FilesMax))
 	if len(u.Snapshots) > 0 {
-		text += fmt.Sprintf("; %s of that in %s", humanize.IBytes(u.SnapshotBytes), english.Plural(len(u.Snapshots), "snapshot", ""))
+		text += fmt.Sprintf("; %s of that in %s", terminal.Size(u.SnapshotBytes), terminal.Count(len(u.Snapshots), "snapshot"))
 	}
 	return text
+}
+
+// space describes the bytes in use. They can exceed the limit: truncated files may regrow beyond it,
+// and the disks may lower it.
+func (u *FileUse) space() string {
+	usable := cmp.Or(u.BytesUsable, u.limit())
+	if u.Bytes >= usable {
+		return terminal.Size(u.Bytes) + " used, no space left"
+	}
+	share := 100 * float64(u.Bytes) / float64(usable)
+	return fmt.Sprintf("%s of %s used (%.0f %%)", terminal.Size(u.Bytes), terminal.Size(usable), share)
 }
 
 func percent(part, whole uint64) int { return int(100 * float64(part) / float64(max(1, whole))) }

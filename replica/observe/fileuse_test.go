@@ -51,3 +51,19 @@ func TestNoSingleReplicaDecidesHowManyDirectoriesAreNearlyFull(t *testing.T) {
 		}
 	}
 }
+
+func TestUseIsShownAgainstWhatFilesCanTake(t *testing.T) {
+	const size, usable = 32 << 20, 32<<20 - 512<<10
+	for want, u := range map[string]FileUse{
+		"0 bytes of 31.5 MiB used (0 %)":    {BytesMax: size, BytesUsable: usable},
+		"31.5 MiB of 31.5 MiB used (100 %)": {Bytes: usable - 3<<10, BytesMax: size, BytesUsable: usable},
+		"32.4 MiB used, no space left":      {Bytes: size + 400<<10, BytesMax: size, BytesUsable: usable},
+		"16.0 MiB used, no space left":      {Bytes: size / 2, BytesMax: size, DiskRoom: size / 4},
+		"16.0 MiB of 32.0 MiB used (50 %)":  {Bytes: size / 2, BytesMax: size}, // an earlier release
+	} {
+		u.Files, u.FilesMax = 1, 100
+		if got := u.String(); got != want+", 1 of 100 files and directories" {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}

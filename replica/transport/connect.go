@@ -106,7 +106,7 @@ func (t *Transport) establish(p *peer) (e established, err error) {
 	e.frames = newFrameReader(e.conn, t.cfg.MaxFrame)
 	first, err := e.frames.next()
 	if isAlert(err, badCertificate) {
-		err = fmt.Errorf("%w: %w", err, errUnwelcome)
+		return e, errUnwelcome
 	}
 	if err != nil {
 		return e, fmt.Errorf("waiting for a welcome: %w", err)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
@@ -83,7 +84,8 @@ func (x *examination) find(s Severity, about, advice, what string, args ...any) 
 }
 
 func (x *examination) findCoded(code string, s Severity, about, advice, what string, args ...any) {
-	x.findings = append(x.findings, Finding{Severity: s, About: about, What: fmt.Sprintf(what, args...), Advice: advice, Code: code})
+	what = terminal.Reword(fmt.Sprintf(what, args...))
+	x.findings = append(x.findings, Finding{Severity: s, About: about, What: what, Advice: advice, Code: code})
 }
 
 // Examine makes all checks. An error means that they could not run.

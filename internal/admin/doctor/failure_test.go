@@ -244,7 +244,7 @@ func TestASlowLookupIsNamedAndHidesNoReplica(t *testing.T) {
 func TestAFailedLookupCallsNoReplicaDown(t *testing.T) {
 	p := newPatient(t)
 	p.useNames(func() error { return &net.DNSError{Err: "i/o timeout", IsTimeout: true} })
-	report := p.status("others unknown", "replica 0 cannot be asked: looking up a.test: i/o timeout")
+	report := p.status("others unknown", "replica 0 cannot be asked: looking up a.test: no answer before the timeout")
 	if !report.Verdict.Replicas[0].Is(verdict.Unresolved) || !strings.HasPrefix(report.Line(p.x.cluster), "unknown") {
 		t.Errorf("status says %s", report.Line(p.x.cluster))
 	}

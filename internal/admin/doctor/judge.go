@@ -9,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize/english"
-
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
@@ -92,7 +90,7 @@ func freeBytes(files *observe.FileUse) string {
 	names := files.Surplus.Snapshots
 	return fmt.Sprintf("Enlarge the file system: bfsd resize. If anybody misses files, bfsd snapshot restore brings them back even now. "+
 		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
-		terminal.Size(files.Surplus.Bytes), english.Plural(len(names), "snapshot", ""), terminal.QuoteAll(names...))
+		terminal.Size(files.Surplus.Bytes), terminal.Count(len(names), "snapshot"), terminal.QuoteAll(names...))
 }
 
 const nearlyFullDirsAdvice = "Remove files there, or raise the limits. To list the fullest first: bfsd quota show --dir / --config "
@@ -130,7 +128,7 @@ func (s Report) open() []uint32 {
 
 // numbered formats ids as "replica 2" or "replicas 0, 1, 3".
 func numbered(ids []uint32) string {
-	return english.PluralWord(len(ids), "replica", "") + " " + listed(ids)
+	return terminal.Noun(len(ids), "replica") + " " + listed(ids)
 }
 
 func listed(ids []uint32) string {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/verdict"
@@ -28,8 +27,37 @@ func diskColumn(s *observe.Status) string {
 	return fmt.Sprintf("%s, sync %.1f ms", terminal.Size(d.Bytes), d.SyncMs)
 }
 
-// idleRow is the table's row for a process that takes no part.
-const idleRow = "%d\t%s\t%d\t-\t-\t-\t-\t-\t-\t-\t%s\n"
+// printTable writes a row for each replica, and for each newcomer.
+func (s Report) printTable(w io.Writer, cluster *config.Cluster) error {
+	table := terminal.NewTable(w, "replica", "up", "pid", "view", "executed", "committed", "stable", "root", "peers", "disk", "address")
+	idle := func(id uint32, up, pid, peers any, addr string) { // a process that takes no part
+		table.Row(id, up, pid, "-", "-", "-", "-", "-", peers, "-", addr)
+	}
+	for i, r := range s.Replicas {
+		switch addr := cluster.Replicas[i].Peer; {
+		case r.Outside != "" || r.Rejoin.How.Starting():
+			idle(r.ID, cmp.Or(string(r.Outside), "starts"), r.PID, "-", addr)
+		case s.alone(&r):
+			idle(r.ID, "alone", r.PID, 0, addr)
+		case !r.Up && r.failure == unresolved:
+			idle(r.ID, "unknown", "-", "-", addr)
+		case !r.Up:
+			idle(r.ID, "no", "-", "-", addr)
+		default:
+			root := fmt.Sprintf("%.16s", cmp.Or(r.Root, "-"))
+			table.Row(r.ID, "yes", r.PID, r.View, r.Executed, r.Committed, r.Stable, root, r.Peers, diskColumn(&r.Status), addr)
+		}
+	}
+	if s.Change != nil {
+		for _, n := range s.Change.Newcomers {
+			listed := slices.ContainsFunc(cluster.Replicas, func(r config.Replica) bool { return r.Status == n.Status })
+			if n.Joining != nil && !listed {
+				idle(n.ID, observe.OutsideJoining, n.PID, "-", n.Peer)
+			}
+		}
+	}
+	return table.Flush()
+}
 
 // epochSuffix is empty for a cluster whose replicas have never changed.
 func (s Report) epochSuffix() string {
@@ -61,37 +89,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if files := s.files(); files != nil {
 		fmt.Fprintf(w, "files: %v\n\n", files)
 	}
-	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "REPLICA\tUP\tPID\tVIEW\tEXECUTED\tCOMMITTED\tSTABLE\tROOT\tPEERS\tDISK\tADDRESS")
-	for i, r := range s.Replicas {
-		addr := cluster.Replicas[i].Peer
-		if r.Outside != "" || r.Rejoin.How.Starting() {
-			fmt.Fprintf(tw, idleRow, r.ID, cmp.Or(string(r.Outside), "starts"), r.PID, addr)
-			continue
-		}
-		if s.alone(&r) {
-			fmt.Fprintf(tw, "%d\talone\t%d\t-\t-\t-\t-\t-\t0\t-\t%s\n", r.ID, r.PID, addr)
-			continue
-		}
-		if !r.Up {
-			up := "no"
-			if r.failure == unresolved {
-				up = "unknown"
-			}
-			fmt.Fprintf(tw, "%d\t%s\t-\t-\t-\t-\t-\t-\t-\t-\t%s\n", r.ID, up, addr)
-			continue
-		}
-		fmt.Fprintf(tw, "%d\tyes\t%d\t%d\t%d\t%d\t%d\t%.16s\t%d\t%s\t%s\n", r.ID, r.PID, r.View, r.Executed, r.Committed, r.Stable, cmp.Or(r.Root, "-"), r.Peers, diskColumn(&r.Status), addr)
-	}
-	if s.Change != nil {
-		for _, n := range s.Change.Newcomers {
-			listed := slices.ContainsFunc(cluster.Replicas, func(r config.Replica) bool { return r.Status == n.Status })
-			if n.Joining != nil && !listed {
-				fmt.Fprintf(tw, idleRow, n.ID, observe.OutsideJoining, n.PID, n.Peer)
-			}
-		}
-	}
-	if err := tw.Flush(); err != nil {
+	if err := s.printTable(w, cluster); err != nil {
 		return err
 	}
 	for i, r := range s.Replicas {

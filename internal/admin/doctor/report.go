@@ -64,7 +64,7 @@ func survey(ctx context.Context, cluster *config.Cluster, timeout time.Duration,
 	report := askAll(ctx, nil, cluster, timeout, now)
 	for i, err := range <-dialed {
 		if err != nil {
-			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(err.Error())
+			report.Replicas[i].peerErr, report.Replicas[i].PeerError = err, terminal.Printable(terminal.ErrorText(err))
 		}
 	}
 	if report.Change != nil {
@@ -80,7 +80,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 		wg.Go(func() {
 			said := ask(ctx, dial, r.Status, timeout, now)
 			if err := identify(ctx, dial, &said, cluster, i, timeout); err != nil {
-				said = Replica{Error: err.Error(), failure: foreign}
+				said = Replica{Error: terminal.ErrorText(err), failure: foreign}
 			}
 			said.ID = uint32(i) // not the id that the replica claims
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
@@ -88,7 +88,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 				said.Up, said.Outside, said.Gateways, said.Followers, said.Suspicions = false, why, nil, nil, nil
 			}
 			if err := resolve.Trouble(r.Status); err != nil {
-				said.LookupError = terminal.Printable(err.Error())
+				said.LookupError = terminal.Printable(terminal.ErrorText(err))
 			}
 			report.Replicas[i] = said
 		})
@@ -114,7 +114,7 @@ func ask(ctx context.Context, dial transport.Dial, addr string, timeout time.Dur
 	asked, began := now(), time.Now()
 	status, err := statuspage.Status(httptrace.WithClientTrace(ctx, trace), dial, addr)
 	if err != nil {
-		return Replica{Error: terminal.Printable(err.Error()), failure: classify(err, accepted.Load())}
+		return Replica{Error: terminal.Printable(terminal.NetworkReason(err)), failure: classify(err, accepted.Load())}
 	}
 	clock := readClock(status.ClockMs, asked, time.Since(began))
 	terminal.MakePrintable(reflect.ValueOf(&status))

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize/english"
-
 	"bfsd/fsstate"
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/admin/doctor"
@@ -353,5 +351,5 @@ func ListReplicas(proof wire.Certificate) string {
 	for i, c := range proof {
 		names[i] = fmt.Sprint(c.Sender())
 	}
-	return english.PluralWord(len(names), "replica", "") + " " + english.WordSeries(names, "and")
+	return terminal.List("replica", names)
 }

@@ -8,6 +8,7 @@ import (
 
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/resolve"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
 
@@ -72,7 +73,7 @@ func (r *run) askPlanned(next group) []doctor.Replica {
 			continue
 		}
 		if err := resolve.Probe(r.ctx, next[id].Peer, askTimeout); err != nil {
-			answers[id].PeerError = err.Error()
+			answers[id].PeerError = terminal.ErrorText(err)
 		}
 	}
 	return answers

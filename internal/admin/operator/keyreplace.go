@@ -156,6 +156,13 @@ func (r *keyReplacement) newKey(held Key) (auth.PublicKey, error) {
 // answer is lost; if the replicas accept the new key, it was executed.
 func (r *keyReplacement) own() bool { return r.operator.keys.Self() == r.who }
 
+// expectRefusals stops the warnings that the replacement of the operator's own key would cause.
+func (r *keyReplacement) expectRefusals() {
+	if r.own() {
+		r.operator.expectsRefusals.Store(true)
+	}
+}
+
 // ownPatience is the timeout for an answer that is probably lost.
 const ownPatience = time.Second
 
@@ -174,6 +181,7 @@ func (r *keyReplacement) keysInForce() (keys *fsstate.GetKeysResult, err error) 
 	if r.made == nil {
 		return r.operator.keysInForce()
 	}
+	r.expectRefusals()
 	keys, err = r.hastily(5 * ownPatience).keysInForce()
 	if err == nil || !r.own() {
 		return keys, err
@@ -196,6 +204,7 @@ func (r *keyReplacement) withNewKey() error {
 func (r *keyReplacement) order(version uint64, number uint32, key auth.PublicKey) error {
 	o := r.operator
 	order := fsstate.EncodeKeyOrder(&fsstate.KeyOrder{Replaces: version, Member: fsstate.FrontEnd(r.who.ID), Number: number, Key: key.Bytes()})
+	r.expectRefusals()
 	result, err := invoke[*fsstate.SetKeyResult](r.hastily(ownPatience), &fsstate.SetKey{Order: order, Signature: o.sign(fsstate.KeyOrderDomain, order)})
 	if err == nil {
 		return r.refused(result)

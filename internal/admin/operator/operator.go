@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"bfsd/fsstate"
@@ -52,6 +53,10 @@ type Operator struct {
 	client  group
 	release func()        // the key, and ctx
 	spent   time.Duration // by Open; a call waits so much less, so that the first ends on time
+
+	// expectsRefusals is set once the operator replaces its own key: the replicas refuse the old one,
+	// and those that lag refuse the new one.
+	expectsRefusals *atomic.Bool
 }
 
 // group executes operations: a client.Client, or a file system in a test.
@@ -92,6 +97,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 		release()
 	}}
 	o.spent = spent
+	o.expectsRefusals = new(atomic.Bool)
 	if err := o.dial(path); err != nil {
 		o.release()
 		return nil, err
@@ -121,7 +127,7 @@ func (o *Operator) connect(identity auth.Identity) (err error) {
 		return err
 	}
 	o.self = epoch.Operator{ID: wire.ClientID(identity.Principal.ID), Key: identity.Key.Public()}
-	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.options.Log, Network: o.options.Dial, Epochs: o.epochs})
+	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.connectionLog(), Network: o.options.Dial, Epochs: o.epochs})
 	if err == nil {
 		o.client = c
 	}

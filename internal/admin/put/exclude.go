@@ -7,13 +7,22 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"bfsd/internal/core/fsop"
 )
 
 // Patterns select names as the option --exclude of rsync(1) does. Each is matched against a path
 // below the source, which begins with a slash, and ends with one if it is a directory's.
-type Patterns []*regexp.Regexp
+// They remember whether they have matched, so each run needs its own.
+type Patterns []*exclusion
+
+// exclusion is one pattern.
+type exclusion struct {
+	text    string
+	re      *regexp.Regexp
+	matched atomic.Bool
+}
 
 // patternToken is a run of stars, a class, an escaped character, or any other character.
 var patternToken = regexp.MustCompile(`(?s)\*+|\[[!^]?\]?(?:\[:\w+:\]|\\.|[^\]])*\]|\\.|.`)
@@ -26,7 +35,7 @@ func ParsePatterns(texts []string) (Patterns, error) {
 		if err != nil || hasImpossibleName(text) {
 			return nil, fmt.Errorf("%q is not a pattern such as *.o, cache/ or /alice/tmp", text)
 		}
-		all = append(all, re)
+		all = append(all, &exclusion{text: text, re: re})
 	}
 	return all, nil
 }
@@ -120,5 +129,12 @@ func (p Patterns) match(at place, isDir bool) bool {
 	if isDir {
 		name += "/"
 	}
-	return slices.ContainsFunc(p, func(re *regexp.Regexp) bool { return re.MatchString(name) })
+	excluded := false
+	for _, pattern := range p {
+		if pattern.re.MatchString(name) {
+			pattern.matched.Store(true)
+			excluded = true
+		}
+	}
+	return excluded
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"bfsd/fsstate"
@@ -201,5 +202,35 @@ func TestExcludedNamesAreCounted(t *testing.T) {
 				t.Errorf("in mode %d, %s excludes %d names, want %d", mode, pattern, got, want)
 			}
 		}
+	}
+}
+
+func TestAPatternThatMatchesNothingIsNamedWithTheReason(t *testing.T) {
+	for pattern, want := range map[string]string{
+		"to/odd": `write "/odd"`, "/f": "first / stands for", "f/": "limits it to directories", "*.o": "no path below",
+		"f": "", "?": "", ".snapshot": "",
+	} {
+		m := newMove(t, fsstate.Config{}, "mkdir odd; touch odd/f")
+		m.exclude = []string{"f", pattern}
+		for _, mode := range []Mode{DryRun, Copy, Check} {
+			told, err := m.try(mode)
+			kit.Must(t, err)
+			if !strings.Contains(told, want) || strings.Count(told, "matches nothing") != min(len(want), 1) {
+				t.Errorf("in mode %d, %s gets %q, want %q", mode, pattern, told, want)
+			}
+		}
+	}
+}
+
+func TestTheWarningOfAPatternPrecedesTheQuestion(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "mkdir odd; touch kept only-there odd/a odd/b odd/c")
+	m.must(Copy)
+	m.sh("rm odd/* only-there; mkdir new; touch new/only-here")
+	m.deletes = true
+	m.exclude = []string{"to/odd", "only-there", "only-here"}
+	m.confirm = func(string) error { return ErrRefused }
+	told, err := m.try(Copy)
+	if !errors.Is(err, ErrRefused) || !strings.Contains(told, `"to/odd" matches nothing`) || strings.Contains(told, "only-") {
+		t.Errorf("%v: %s", err, told)
 	}
 }

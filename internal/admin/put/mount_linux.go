@@ -18,7 +18,7 @@ func (s *source) probeMount() error {
 	}
 	showsLists := shows(posixAccess) || shows(nfs4List)
 	if !showsLists {
-		s.lost = append(s.lost, "access control lists, if the source has any: this mount does not show them, and modes alone may allow more")
+		s.lost = append(s.lost, "ACLs, if the source has any: this mount does not show them, and modes alone may allow more")
 	}
 	s.mount = mount{}
 	if stat.Type != unix.NFS_SUPER_MAGIC {
@@ -30,7 +30,7 @@ func (s *source) probeMount() error {
 		hidden += "users' extended attributes, "
 	}
 	if shows(nfs4List) {
-		hidden += "rights that a list's mask turns off, and nested file systems that are not exported"
+		hidden += "rights that an ACL's mask turns off, and nested file systems that are not exported"
 	} else {
 		hidden += "and nested file systems, which may look empty"
 	}

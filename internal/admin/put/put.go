@@ -104,6 +104,8 @@ type run struct {
 	root               *source                         // of Source
 	exported           func() (map[uint64]bool, error) // readExports, once
 	links              links
+	counting           sync.WaitGroup // the count of Total
+	checkPatterns      func()         // warnOfUnmatched, once
 
 	lost sync.Map // its keys are the kinds of loss that have been told
 }
@@ -122,8 +124,8 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 		removals: semaphore.NewWeighted(filesInFlight),
 	}
 	r.exported = sync.OnceValues(r.readExports)
-	var counting sync.WaitGroup
-	defer counting.Wait()
+	r.checkPatterns = sync.OnceFunc(r.warnOfUnmatched)
+	defer r.counting.Wait()
 	r.ctx, r.abort = context.WithCancelCause(ctx)
 	defer r.abort(nil)
 	if o.Delete {
@@ -135,12 +137,13 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 	if err != nil {
 		return fmt.Errorf("%q in the cluster: %w", o.Target, err)
 	}
-	counting.Go(func() {
+	r.counting.Go(func() {
 		r.Total.add(1, 0)
 		r.count(place{&dir{source: source}, "."})
 		r.Counted.Store(true)
 	})
 	r.finish(at, r.directory(at, source, old))
+	r.checkPatterns()
 	return r.outcome()
 }
 
@@ -151,11 +154,11 @@ func (r *run) outcome() error {
 	case r.Need.Bytes.Load() > r.Free.Bytes.Load(), r.Need.Files.Load() > r.Free.Files.Load():
 		return fmt.Errorf("the files may not fit; %s, and %s", resizeAdvice, quotaAdvice)
 	case problems > 0 && r.Mode == Check:
-		return fmt.Errorf("%d of the files differ or cannot be compared", problems)
+		return fmt.Errorf("%s differed or could not be compared", terminal.Inodes(problems))
 	case problems > 0:
-		return fmt.Errorf("%d of the files cannot be copied; fix the causes above, and run the command again", problems)
+		return fmt.Errorf("%s cannot be copied; fix the causes above, and run the command again", terminal.Inodes(problems))
 	case r.Mode == Check && r.Delete && r.Extra.Load() > 0:
-		return fmt.Errorf("%d files are only in the cluster; a run without --check deletes them", r.Extra.Load())
+		return fmt.Errorf("only the cluster has %s, which a run without --check deletes", terminal.Inodes(r.Extra.Load()))
 	}
 	return nil
 }

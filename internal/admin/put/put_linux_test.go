@@ -203,7 +203,7 @@ func TestProblemsAreNamedAndTheRestGoesOn(t *testing.T) {
 		return nil
 	}
 	m.fails(DryRun, "snapshots")
-	m.fails(Copy, `/link": the cluster has another type`, `/x\x1b\n"`, "snapshots", `/busy": it changed`, "4 of the files")
+	m.fails(Copy, `/link": the cluster has another type`, `/x\x1b\n"`, "snapshots", `/busy": it changed`, "4 files and directories")
 	if m.attr("real/f") != nil || m.attr("busy") != nil || m.attr("new/fine") == nil {
 		t.Errorf("through a link: %v, torn: %v, fine: %v", m.attr("real/f"), m.attr("busy"), m.attr("new/fine"))
 	}
@@ -322,7 +322,7 @@ func TestUnreadableFilesAreNamedAndKeepTheirCopies(t *testing.T) {
 	m.sh("echo more | tee old new fine; mkdir d; chmod 0 old new d")
 	defer m.withoutRoot()()
 	for _, mode := range []Mode{DryRun, Copy} {
-		m.fails(mode, `/old": permission denied`, `/new": permission denied`, `/d": permission denied`, "3 of the files")
+		m.fails(mode, `/old": permission denied`, `/new": permission denied`, `/d": permission denied`, "3 files and directories")
 	}
 	if m.attr("old").Size != 1 || m.attr("new") != nil || m.attr("fine") == nil {
 		t.Errorf("old: %v, new: %v, fine: %v", m.attr("old"), m.attr("new"), m.attr("fine"))

@@ -108,7 +108,7 @@ func (s *source) takeXattrs(names []string, get func(name string) ([]byte, error
 		}
 	}
 	if !expressible || fsop.CheckACL(&s.lists.Access) != nil || fsop.CheckACL(&s.lists.Default) != nil {
-		s.lost = append(s.lost, "access control lists that are too long, have names for numbers, or have no POSIX form; only the owner may use such a copy")
+		s.lost = append(s.lost, "ACLs that are too long, have names for numbers, or have no POSIX form; only the owner may use such a copy")
 		s.lists, s.Mode = fsop.ACLs{}, s.Mode&^0o077
 	}
 	if s.lists.Access != "" { // by NFS 4 the mode may promise more than the list gives

@@ -10,7 +10,7 @@ import (
 )
 
 // A copy without its source's access control list could be open to more users.
-var errSystem = errors.New("this command needs Linux, to read access control lists")
+var errSystem = errors.New("this command needs Linux, to read ACLs")
 
 type descriptors struct{}
 

@@ -14,8 +14,26 @@ type Integer interface {
 // Count formats a number of things, such as "1 file" or "2 directories". The noun is singular, and
 // its last word takes the plural. The digits are not grouped, so that scripts can read them.
 func Count[N Integer](n N, noun string) string {
+	return fmt.Sprintf("%d %s", n, Noun(n, noun))
+}
+
+// Noun is Count without the number.
+func Noun[N Integer](n N, noun string) string {
 	if n == 1 {
-		return "1 " + noun
+		return noun
 	}
-	return fmt.Sprintf("%d %s", n, english.PluralWord(2, noun, ""))
+	return english.PluralWord(2, noun, "")
+}
+
+// Inodes is Count for things that may be files or directories.
+func Inodes[N Integer](n N) string {
+	if n == 1 {
+		return "1 file or directory"
+	}
+	return fmt.Sprintf("%d files and directories", n)
+}
+
+// List formats a noun with the names that it stands for, such as "replicas 1, 2 and 3".
+func List(noun string, names []string) string {
+	return Noun(len(names), noun) + " " + english.WordSeries(names, "and")
 }

@@ -7,13 +7,17 @@ import (
 
 func TestCountsAgreeWithTheirNouns(t *testing.T) {
 	for want, got := range map[string]string{
-		"0 files":               Count(0, "file"),
-		"1 file":                Count(uint64(1), "file"),
-		"2 directories":         Count(2, "directory"),
-		"2 batches":             Count(2, "batch"),
-		"2 gateways":            Count(2, "gateway"),
-		"12000 older snapshots": Count(12000, "older snapshot"),
-		"4294967297 hard links": Count(uint64(1<<32+1), "hard link"),
+		"0 files":                 Count(0, "file"),
+		"1 file":                  Count(uint64(1), "file"),
+		"2 directories":           Count(2, "directory"),
+		"1 file or directory":     Inodes(1),
+		"0 files and directories": Inodes(0),
+		"replica 1":               List("replica", []string{"1"}),
+		"replicas 1, 2 and 3":     List("replica", []string{"1", "2", "3"}),
+		"2 batches":               Count(2, "batch"),
+		"2 gateways":              Count(2, "gateway"),
+		"12000 older snapshots":   Count(12000, "older snapshot"),
+		"4294967297 hard links":   Count(uint64(1<<32+1), "hard link"),
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/resolve"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
 )
@@ -22,7 +23,7 @@ func JSON(log *slog.Logger, get func(context.Context) (any, error)) http.Handler
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		v, err := get(r.Context())
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			http.Error(w, terminal.ErrorText(err), http.StatusServiceUnavailable)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/server/activity"
 	"bfsd/replica/config"
@@ -123,7 +124,7 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 func one(i int, epoch uint64, a *answer, state verdict.State) Replica {
 	r := Replica{ID: i, Role: "backup", Health: string(state)}
 	if a.err != nil {
-		r.Error = clip(a.err.Error())
+		r.Error = clip(terminal.NetworkReason(a.err))
 		return r
 	}
 	if why := a.report.Status.OutsideOf(epoch); why != "" {

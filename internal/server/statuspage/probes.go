@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/singleflight"
+
+	"bfsd/internal/base/terminal"
 )
 
 // readyTimeout limits a readiness check.
@@ -27,7 +29,7 @@ func Probes(ready func(context.Context) error) *http.ServeMux {
 			return nil, ready(ctx)
 		})
 		if err != nil {
-			http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)
+			http.Error(w, "not ready: "+terminal.ErrorText(err), http.StatusServiceUnavailable)
 			return
 		}
 		fmt.Fprintln(w, "ok")

@@ -41,7 +41,7 @@ func askTop(ctx context.Context, client *http.Client, cluster *config.Cluster, t
 	top.Missing = []string{}
 	for id, err := range errs {
 		if err != nil {
-			top.Missing = append(top.Missing, fmt.Sprintf("replica %d: %s", id, terminal.Printable(clip(err.Error()))))
+			top.Missing = append(top.Missing, fmt.Sprintf("replica %d: %s", id, terminal.Printable(clip(terminal.NetworkReason(err)))))
 			continue
 		}
 		said = append(said, rates[id])

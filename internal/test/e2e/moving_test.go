@@ -114,7 +114,7 @@ func moveIn(t *testing.T, page movingPage) mover {
 sed -i s/a/b/ .bashrc; echo more | tee -a build lists/f f carol/late`)
 	disk = m.sh(digest)
 	says(t, m.sh(strings.TrimSpace(page.first)+" --delete --dry-run 2>/dev/null"), `would delete "/mnt/disk/shared/f"`, "needed at most")
-	says(t, step(page.last), "deleted 9 files", "files are equal")
+	says(t, step(page.last), "deleted 9 files", "files and directories equal")
 	step(page.remove)
 
 	m.runGateway("gateway-101/key", 12149)
@@ -156,10 +156,10 @@ echo | tee tagged grows listed; setfattr -n user.tag -v blue . tagged grows; set
 mount -t nfs -o vers=4.2,actimeo=3600 %[1]s:/ /mnt/old4
 mount -t nfs -o vers=3,nolock,actimeo=3600 %[1]s:/run/export /mnt/old3`, m.guest.Address()))
 	says(m.T, m.sh(put+" /mnt/old4 /small"), "not kept", "capabilities", "mask")
-	says(m.T, m.sh(put+" /mnt/old3 /small --check"), "extended attributes", "nested file systems", "4 of 4 files are equal")
+	says(m.T, m.sh(put+" /mnt/old3 /small --check"), "extended attributes", "nested file systems", "4 of 4 files and directories equal")
 	m.sh("cd /mnt/disk/small; chmod 600 tagged; echo more >>grows; echo new >new")
 	m.sh(put + " /mnt/old3 /small --delete")
-	says(m.T, m.sh(put+" /mnt/disk/small /small --check --delete"), "5 of 5 files are equal")
+	says(m.T, m.sh(put+" /mnt/disk/small /small --check --delete"), "5 of 5 files and directories equal")
 
 	m.sh("mkdir -p /mnt/bfsd/outer/source; echo >/mnt/bfsd/outer/source/f")
 	says(m.T, m.sh("! "+put+" --delete /mnt/bfsd/outer/source/ /outer"), "the source itself")

@@ -44,8 +44,8 @@ function describe(m) {
   switch (m.event) {
     case "view change": return `${by} asked for a new primary (view ${m.view}): ${plain(m.reason)}${times}`;
     case "new view": return `view ${m.view} began, replica ${m.about} leads (reported by ${by})`;
-    case "link lost": return `${by} lost the link to replica ${m.about}`;
-    case "link back": return `${by} ${m.by.length > 1 ? "have" : "has"} a link to replica ${m.about} again`;
+    case "link lost": return `${by} lost the connection to replica ${m.about}`;
+    case "link back": return `${by} ${m.by.length > 1 ? "have" : "has"} a connection to replica ${m.about} again`;
     default: return `${plain(m.event)}${m.about >= 0 ? ` by replica ${m.about}` : ""} (reported by ${by})${times}`;
   }
 }
@@ -113,7 +113,9 @@ function showGateways(picture) {
 }
 
 function size(bytes) {
-  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"], unit = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const units = [bytes === 1 ? "byte" : "bytes", "KiB", "MiB", "GiB", "TiB"];
+  let unit = 0;
+  while (unit < units.length - 1 && bytes / 2 ** (10 * unit) >= 1023.95) unit++; // never "1024.0 KiB"
   return `${(bytes / 2 ** (10 * unit)).toFixed(unit ? 1 : 0)} ${units[unit]}`;
 }
 
