@@ -71,7 +71,7 @@ func missingGenesis(path string) *store.DamageError {
 		return nil // begin reports any other error
 	}
 	return &store.DamageError{Kind: store.KindCheckpoint, What: observe.NoGenesis + path +
-		", which bfsd import wrote as genesis; everything is fetched from the replicas that had it"}
+		", which bfsd backup restore wrote as genesis; everything is fetched from the replicas that had it"}
 }
 
 // begin restores the cluster's initial state from the genesis file and stores it as a checkpoint.
@@ -98,7 +98,7 @@ func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, 
 		}
 	}
 	if err != nil {
-		return rec, nil, fmt.Errorf("reading the first state of the cluster from %s: %w; copy it once more from where bfsd import wrote it", path, err)
+		return rec, nil, fmt.Errorf("reading the first state of the cluster from %s: %w; copy it once more from where bfsd backup restore wrote it", path, err)
 	}
 	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(st.service)}
 	return rec, &pinnedState{At: at, Proof: proof, State: s}, nil

@@ -168,7 +168,7 @@ func TestAGroupWithoutItsFirstStateDoesNotBegin(t *testing.T) {
 			t.Errorf("an operation answered %q", got)
 		}
 		s, err := w.Replicas[1].Node().Status(t.Context())
-		if err != nil || !s.InDoubt || len(s.Damage) == 0 || !strings.Contains(s.Damage[0], "bfsd import") {
+		if err != nil || !s.InDoubt || len(s.Damage) == 0 || !strings.Contains(s.Damage[0], "bfsd backup restore") {
 			t.Errorf("its status says %+v (%v)", s, err)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
@@ -55,7 +56,7 @@ func TestLoadingACheckpointReportsProgress(t *testing.T) {
 		if r.How != observe.RejoinLoading || !r.How.Starting() || r.LoadedBytes < state || r.StateBytes < state || r.LeftMs != 0 || r.Rate <= 0 || s.ID != 2 || s.PID == 0 {
 			t.Errorf("while it loads a state of more than %d bytes: %+v", state, s)
 		}
-		if !strings.Contains(r.String(), "loads its checkpoint, 0.0 MiB of 0.0 MiB") {
+		if !strings.Contains(r.String(), "loads its checkpoint, "+terminal.Size(r.LoadedBytes)+" of "+terminal.Size(r.StateBytes)) {
 			t.Errorf("it says of itself that it %v", r)
 		}
 		if got := scrape.Gather(t, reg).Value("bfsd_loading"); got != 1 {

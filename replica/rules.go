@@ -26,7 +26,7 @@ type RuledService interface {
 }
 
 // ErrRules is wrapped by a RuledService's errors about a state whose rules are too new for it.
-var ErrRules = errors.New("the group's rules are newer than this bfsd")
+var ErrRules = errors.New("the group's feature level is newer than this bfsd")
 
 // rules raises the group to the newest rules that all replicas support, without an operator. A raise is part of a
 // primary's choice, so it has a place in the order, and a release that does not know raises refuses the choice. No raise
@@ -148,7 +148,7 @@ func (r *rules) look(d *Driver) {
 	r.service.AllowRules(propose, next.Agreed)
 	if inForce != r.raised {
 		r.raised = inForce
-		d.log.Info("rules in force", "replica", d.self, "version", inForce, "supported", r.own.Supported)
+		d.log.Info("feature level in force", "replica", d.self, "version", inForce, "supported", r.own.Supported)
 	}
 	if r.own == before && links <= r.links && now-r.told < int64(rulesRepeat) {
 		r.links = links

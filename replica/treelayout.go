@@ -100,7 +100,7 @@ func (l *treeLayout) load(meta store.Meta) error {
 const transferReserve = 1 << 30
 
 // errNoRoom ends a transfer that replaces more than the disk may keep of the old state.
-var errNoRoom = errors.New("the disk has no room for the old state beside the new one")
+var errNoRoom = errors.New("the disk has no space for the old state beside the new one")
 
 func (*treeLayout) streams(w *worker, seq wire.Seq) bool { return seq > w.at }
 

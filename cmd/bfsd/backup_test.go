@@ -391,7 +391,7 @@ func TestOneKeyMakesOneBackupAtATime(t *testing.T) {
 	}
 	defer release()
 	code, _, errs := cliRun(t, "export", "--config", dir+"/cluster.toml", "-o", filepath.Join(dir, "b")) // one that waited would never end
-	if code != exit.Failure || !strings.Contains(errs, "another bfsd export") {
+	if code != exit.Failure || !strings.Contains(errs, "another bfsd backup create") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 }

@@ -169,7 +169,7 @@ func (c quotaSetCmd) dirs() ([]string, error) {
 		}
 	}
 	if len(dirs) > fsop.DirQuotasOrderedMax {
-		return nil, fmt.Errorf("one command takes at most %d directories; --each PATH limits all subdirectories of one", fsop.DirQuotasOrderedMax)
+		return nil, fmt.Errorf("one command takes at most %s; --each PATH limits all subdirectories of one", terminal.Count(fsop.DirQuotasOrderedMax, "directory"))
 	}
 	return dirs, nil
 }

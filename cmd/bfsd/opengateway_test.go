@@ -37,7 +37,7 @@ func TestAGatewayOnLoopbackRaisesNoAlarm(t *testing.T) {
 	conf := filepath.Join(dir, "cluster.toml")
 	s.Run("wait", "--config", conf)
 	for _, command := range [][]string{{"export-policy", "close"}, {"status", "--timeout=1m"}, {"doctor", "--timeout=1m"}} {
-		if _, out, errs := cliRun(t, append(command, "--config", conf)...); strings.Contains(out+errs, "export policy admits") || strings.Contains(out+errs, "does not tell") {
+		if _, out, errs := cliRun(t, append(command, "--config", conf)...); strings.Contains(out+errs, "export policy allows") || strings.Contains(out+errs, "does not tell") {
 			t.Errorf("%v says:\n%s%s", command, out, errs)
 		}
 	}

@@ -63,7 +63,7 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 		says := fmt.Sprintf(`peer="replica %d"`, i)
 		harness.Await(t, "the thief to be refused by replica "+strconv.Itoa(i), func() bool {
 			for line := range strings.Lines(stolen.Output.String()) {
-				if strings.Contains(line, "no link to peer") && strings.Contains(line, says) {
+				if strings.Contains(line, "no connection to peer") && strings.Contains(line, says) {
 					return true
 				}
 			}

@@ -55,7 +55,7 @@ func TestStatusTellsOfTheDisk(t *testing.T) {
 	var page string
 	harness.Await(t, "the status page to tell of the disk", func() bool { // it leaves out replicas that answer slowly
 		page = get(t, "http://"+address+"/api/cluster")
-		return strings.Contains(page, "of which the log takes") && strings.Contains(page, "MiB are free; a sync takes")
+		return strings.Contains(page, "of which the log takes") && strings.Contains(page, "iB free; a sync takes")
 	}, func() string { return page })
 	metrics := allMetrics(t, address)
 	for _, name := range []string{"bfsd_store_bytes", "bfsd_store_log_bytes", "bfsd_store_free_bytes", "bfsd_store_given_bytes_total", "bfsd_store_written_bytes_total"} {
@@ -142,8 +142,8 @@ func TestStatusCountsNoReplicaThatIsAlone(t *testing.T) {
 	}{
 		{3, exit.OK, []string{"4 of 4 replicas up, 1 more may fail"}},
 		{2, exit.OK, []string{"4 of 4 replicas up, 1 more may fail"}},
-		{1, exit.NoQuorum, []string{"4 of 4 replicas up, 3 more needed", "replica 0 has links to 1 other replicas, and needs 2", "stands still"}},
-		{0, exit.NoQuorum, []string{"0 of 4 replicas up", "alone", "stands still"}},
+		{1, exit.NoQuorum, []string{"4 of 4 replicas up, 3 more needed", "replica 0 has connections to 1 other replica, and needs 2", "is unavailable"}},
+		{0, exit.NoQuorum, []string{"0 of 4 replicas up", "alone", "is unavailable"}},
 	} {
 		conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 			if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: tc.peers}); err != nil {

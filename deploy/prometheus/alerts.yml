@@ -96,7 +96,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} gives different answers from 2f+1 others"
-          description: "Users saw nothing of it. bfsd doctor names the witnesses. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace {{ $labels.replica }} --host HOST."
+          description: "Users saw nothing of it. bfsd doctor names who saw it. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace {{ $labels.replica }} --host HOST."
 
       - alert: BfsdReplicaDiverges
         expr: count by (replica) (count by (replica, instance) (increase(bfsd_suspicions_total{job="bfsd-replica",what="diverging_checkpoint"}[15m]) > 0)) > scalar(bfsd:tolerated{instance=""})
@@ -117,7 +117,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "replica {{ $labels.replica }} was replaced as the primary, because it was slow"
-          description: "Its machine is overloaded or badly linked, its disk is slower than the others, or it delays calls on purpose. If other replicas follow in turn, the network is at fault."
+          description: "Its machine is overloaded or badly connected, its disk is slower than the others, or it delays calls on purpose. If other replicas follow in turn, the network is at fault."
 
       - alert: BfsdClocksApart
         expr: sum by (replica) (increase(bfsd_suspicions_total{what="bad_choice"}[15m])) > 0
@@ -141,7 +141,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} batches behind"
-          description: "The replica counts as faulty until it has caught up. bfsd status shows its progress, and bfsd doctor its links."
+          description: "The replica counts as faulty until it has caught up. bfsd status shows its progress, and bfsd doctor its connections."
 
       - alert: BfsdReplicaInDoubt
         expr: bfsd_in_doubt == 1 unless on (instance) bfsd_replicas == 0
@@ -156,7 +156,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}"
+          summary: "{{ $labels.instance }} has no connection to {{ $labels.peer }}"
           description: "If that replica is up, look at the network between the two, and at whether both have the same cluster.toml: bfsd doctor."
 
       - alert: BfsdStuck
@@ -172,7 +172,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} left {{ $value }} views in a quarter of an hour"
-          description: "Each costs users a pause. The primaries of those views are overloaded, badly linked or faulty; if all are, tunables.view_change_timeout_ms is too short for this network."
+          description: "Each costs users a pause. The primaries of those views are overloaded, badly connected or faulty; if all are, tunables.view_change_timeout_ms is too short for this network."
 
       - alert: BfsdCallsSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(bfsd_nfs_call_seconds_bucket[5m]))) > 1
@@ -267,7 +267,7 @@ groups:
         expr: bfsd_mirror_refused{job="bfsd-mirror"} == 1
         labels: {severity: ticket}
         annotations:
-          summary: "the mirror {{ $labels.instance }} refuses its cluster, which went back or is another"
+          summary: "the mirror {{ $labels.instance }} refuses its cluster, which was rolled back or is another"
           description: "The mirror may have the only copy of some files: keep its directory. journalctl -u bfsd-mirror on its machine says how to save them."
 
       - alert: BfsdMirrorDamaged

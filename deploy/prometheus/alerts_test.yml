@@ -64,7 +64,7 @@ tests:
           - exp_labels: {severity: ticket, replica: "2"}
             exp_annotations:
               summary: replica 2 gives different answers from 2f+1 others
-              description: "Users saw nothing of it. bfsd doctor names the witnesses. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace 2 --host HOST."
+              description: "Users saw nothing of it. bfsd doctor names who saw it. Unless that is one gateway which you distrust, treat its machine as broken into, or its memory as broken: take it off the network, find out, and replace it with a new key: bfsd member replace 2 --host HOST."
       - alertname: BfsdReplicaLies
         eval_time: 9m
         exp_alerts: []

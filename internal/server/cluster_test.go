@@ -167,7 +167,7 @@ func (s *site) awaitRefusal(file *config.Cluster, key auth.Identity, ids ...int)
 			return nil
 		})
 	}
-	if strings.Contains(gateway.Log(), "link up") {
+	if strings.Contains(gateway.Log(), "connection up") {
 		s.t.Errorf("%v got a link", key.Principal)
 	}
 }

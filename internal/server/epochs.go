@@ -145,7 +145,7 @@ func (r *incarnation) reachOwnCheckpoint(ctx context.Context, cluster *config.Cl
 	if cluster.Durability == config.Memory {
 		advice := time.AfterFunc(stateOverdue, func() {
 			r.Log.Warn("this replica still waits for the group. If all replicas were down at once, the files are lost (durability memory), "+
-				"and a cluster whose replicas were changed cannot begin empty: then make a new one with bfsd init or bfsd import", "replica", r.id)
+				"and a cluster whose replicas were changed cannot begin empty: then make a new one with bfsd init or bfsd backup restore", "replica", r.id)
 		})
 		defer advice.Stop()
 	}

@@ -118,7 +118,7 @@ func (o GatewayOptions) endpoint(listens net.Addr) transport.Endpoint {
 // may still fetch their state, so it also makes a read that no cache answers.
 func canServe(ctx context.Context, front *client.Client) error {
 	if cluster, links := front.Cluster(), linksOf(front); links < cluster.Quorum() {
-		return fmt.Errorf("the gateway has links to %d of %d replicas, and needs %d", links, cluster.N(), cluster.Quorum())
+		return fmt.Errorf("the gateway has connections to %d of %d replicas, and needs %d", links, cluster.N(), cluster.Quorum())
 	}
 	if _, err := execute[*fsstate.GetPolicyResult](ctx, front, &fsstate.GetPolicy{}); err != nil {
 		return fmt.Errorf("the replicas do not answer the gateway: %w", err)

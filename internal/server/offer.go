@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/fsclient"
 	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
@@ -96,7 +97,7 @@ func (o *offerer) offer(ctx context.Context, seen *epoch.Ledger) error {
 		o.version, o.taken = seen.Version, 0
 	}
 	if o.taken >= len(seen.Plan.Replicas) {
-		return fmt.Errorf("it has made %d keys, and of each the replicas say: %w", o.taken, epoch.ErrKeyTaken)
+		return fmt.Errorf("it has made %s, and of each the replicas say: %w", terminal.Count(o.taken, "key"), epoch.ErrKeyTaken)
 	}
 	// The replica's own state may be tentative, and the keys for earlier plans are erased for good.
 	ledger, err := fsclient.ReadLedger(ctx, o.group)

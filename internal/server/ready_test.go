@@ -29,7 +29,7 @@ func TestMembersAreReadyOnlyWithAQuorum(t *testing.T) {
 		for _, r := range s.Replicas[1:] {
 			s.Must(r.Stop())
 		}
-		answer("/readyz", "503 not ready: replica 0 has links to 0 other replicas", "503 not ready: the gateway has links to 1 of 4")
+		answer("/readyz", "503 not ready: replica 0 has connections to 0 other replicas", "503 not ready: the gateway has connections to 1 of 4")
 		answer("/healthz", "200 ok", "200 ok")
 		s.start(s.Cluster, 1, 2)
 		answer("/readyz", "200 ok", "200 ok")

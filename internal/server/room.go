@@ -177,7 +177,7 @@ func (v roomVoter) vote(ctx context.Context) bool {
 	}
 	room, err := v.room()
 	if err != nil {
-		v.log.Debug("no estimate of the disk's room", "err", err)
+		v.log.Debug("no estimate of the disk's capacity", "err", err)
 		return false
 	}
 	forUsers, forRestores := last, uint64(0)

@@ -79,7 +79,7 @@ func leaveOldRules(ctx context.Context, front fsclient.Invoker, node *replica.No
 		return s.Committed, s.Stable, err
 	})
 	if err != nil && ctx.Err() == nil {
-		log.Warn("no checkpoint covers the orders from before the upgrade yet: do not change cluster.toml before the next one", "err", err)
+		log.Warn("no checkpoint covers the signed commands from before the upgrade yet: do not change cluster.toml before the next one", "err", err)
 	}
 }
 

@@ -71,7 +71,7 @@ func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	} else {
 		s, err := seal(id.Key.raw(), f.header(), passphrase)
 		if err != nil {
-			return nil, fmt.Errorf("sealing the private key of %v: %w", id.Principal, err)
+			return nil, fmt.Errorf("encrypting the private key of %v: %w", id.Principal, err)
 		}
 		f.Sealed = s
 	}

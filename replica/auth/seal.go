@@ -11,7 +11,7 @@ import (
 )
 
 // ErrPassphraseRequired means that a key file is sealed, and that there is no passphrase to open it with.
-var ErrPassphraseRequired = errors.New("it is sealed with a passphrase, which is missing")
+var ErrPassphraseRequired = errors.New("it is encrypted with a passphrase, which is missing")
 
 // ErrWrongPassphrase means that a sealed secret did not open.
 var ErrWrongPassphrase = errors.New("the passphrase is wrong, or the file was changed")
@@ -68,7 +68,7 @@ func seal(secret, header, passphrase []byte) (*sealed, error) {
 // open decrypts the secret. It checks all parameters before they cost time or memory.
 func (s *sealed) open(header, passphrase []byte) ([]byte, error) {
 	if s.KDF != sealKDF || s.Cipher != sealCipher {
-		return nil, fmt.Errorf("sealed with unsupported %q and %q, want %q and %q", clip(s.KDF), clip(s.Cipher), sealKDF, sealCipher)
+		return nil, fmt.Errorf("encrypted with unsupported %q and %q, want %q and %q", clip(s.KDF), clip(s.Cipher), sealKDF, sealCipher)
 	}
 	if s.Time < 1 || s.Time > argonTimeMax || s.Lanes < 1 || s.Lanes > argonLanesMax ||
 		s.MemoryKiB < 8*uint32(s.Lanes) || s.MemoryKiB > argonMemoryKiBMax {

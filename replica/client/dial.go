@@ -59,7 +59,7 @@ func (c *Client) Cluster() *config.Cluster {
 // of a later epoch if the client has passed that one: see Transport.Epoch.
 func (c *Client) TransportIn(ctx context.Context, epoch uint64) (*transport.Transport, error) {
 	if c.dialer == nil {
-		return nil, errors.New("the client has no links of its own")
+		return nil, errors.New("the client has no connections of its own")
 	}
 	for {
 		now := c.dialer.now.Load()

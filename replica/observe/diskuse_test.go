@@ -16,7 +16,7 @@ func TestAHalfFullDiskIsNotLow(t *testing.T) {
 func TestAFullDiskIsNoUnknownOne(t *testing.T) {
 	for capacity, known := range map[uint64]bool{0: false, 100 << 30: true} {
 		d := &DiskUse{CapacityBytes: capacity}
-		if d.Low() != known || strings.Contains(d.String(), "0 MiB are free") != known {
+		if d.Low() != known || strings.Contains(d.String(), "0 bytes free") != known {
 			t.Errorf("with 0 of %d bytes free, Low is %v: %v", capacity, d.Low(), d)
 		}
 	}

@@ -155,7 +155,7 @@ func (out scrape) send(kind prometheus.ValueType, name, help string, value float
 func (o *Observer) collect(out scrape, from Sources) {
 	out.gauge("bfsd_replica_info", "Always 1; who this replica is.", 1, "replica", fmt.Sprint(o.config.Self), "durability", from.Durability)
 	if from.ReplacedKeys != nil {
-		out.gauge("bfsd_client_keys_replaced", "Clients that have a key by an operator's order.", from.ReplacedKeys())
+		out.gauge("bfsd_client_keys_replaced", "Clients that have a key by an operator's signed command.", from.ReplacedKeys())
 	}
 	if from.Epoch != nil {
 		out.gauge("bfsd_epoch", "The replica's epoch: how often the replicas have changed.", from.Epoch())

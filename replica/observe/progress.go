@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
@@ -66,23 +67,23 @@ func (r Rejoin) String() string {
 	if r.LeftMs >= 0 {
 		left = fmt.Sprintf(", about %v left", (time.Duration(r.LeftMs) * time.Millisecond).Round(100*time.Millisecond))
 	}
-	const mib = 1 << 20
+	rate := terminal.Size(uint64(max(r.Rate, 0)))
 	of := ""
 	if r.StateBytes > 0 {
-		of = fmt.Sprintf(" of %.1f MiB", float64(r.StateBytes)/mib)
+		of = " of " + terminal.Size(r.StateBytes)
 	}
 	by := "retransmitted messages"
 	switch r.How {
 	case RejoinNone:
 		return "up to date"
 	case RejoinTransfer:
-		return fmt.Sprintf("fetches the state of batch %d: %.1f MiB%s, at %.1f MiB/s%s", r.Target, float64(r.FetchedBytes+r.KeptBytes)/mib, of, r.Rate/mib, left)
+		return fmt.Sprintf("fetches the state of batch %d: %s%s, at %s/s%s", r.Target, terminal.Size(r.FetchedBytes+r.KeptBytes), of, rate, left)
 	case RejoinOpening:
 		return "starts: it opens its store"
 	case RejoinLoading:
-		return fmt.Sprintf("starts: it loads its checkpoint, %.1f MiB%s, at %.1f MiB/s%s", float64(r.LoadedBytes)/mib, of, r.Rate/mib, left)
+		return fmt.Sprintf("starts: it loads its checkpoint, %s%s, at %s/s%s", terminal.Size(r.LoadedBytes), of, rate, left)
 	case RejoinChecking:
-		return fmt.Sprintf("starts: it has loaded %.1f MiB and compares them with their certificate", float64(r.LoadedBytes)/mib)
+		return fmt.Sprintf("starts: it has loaded %s and compares them with their certificate", terminal.Size(r.LoadedBytes))
 	case RejoinReplay:
 		return "starts: it replays its log"
 	case RejoinDecided:

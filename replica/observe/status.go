@@ -1,6 +1,10 @@
 package observe
 
-import "fmt"
+import (
+	"fmt"
+
+	"bfsd/internal/base/terminal"
+)
 
 // Status is a replica's report about itself. A faulty replica may report anything, so compare the roots of several.
 type Status struct {
@@ -90,10 +94,9 @@ type DiskUse struct {
 }
 
 func (d *DiskUse) String() string {
-	const mib = 1 << 20
-	text := fmt.Sprintf("%.1f MiB, of which the log takes %.1f", float64(d.Bytes)/mib, float64(d.LogBytes)/mib)
+	text := fmt.Sprintf("%s, of which the log takes %s", terminal.Size(d.Bytes), terminal.Size(d.LogBytes))
 	if d.KnowsFree() {
-		text += fmt.Sprintf("; %.0f MiB are free", float64(d.FreeBytes)/mib)
+		text += fmt.Sprintf("; %s free", terminal.Size(d.FreeBytes))
 	}
 	if d.SyncLongestMs > 0 {
 		text += fmt.Sprintf("; a sync takes %.1f ms, %.1f ms at most", d.SyncMs, d.SyncLongestMs)

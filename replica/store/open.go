@@ -115,7 +115,7 @@ func (s *Store) open(o Options) error {
 	case f == nil && !identified && (s.next > 0 || checkpointed):
 		return found.damage("it does not say in which form it is written, nor which store it is")
 	case f == nil && identified, f != nil && !readable:
-		return errors.New("another build of bfsd wrote it, in a form that this one cannot read: run that one, or take the files over with its 'bfsd export' and 'bfsd import' of this one")
+		return errors.New("another build of bfsd wrote it, in a form that this one cannot read: run that one, or make a backup with it, and restore that with this one's bfsd backup restore")
 	case o.Rules > 0 && required > o.Rules:
 		return fmt.Errorf("%w: of version %d, this bfsd supports them up to version %d; start the release that wrote it", ErrRules, required, o.Rules)
 	}

@@ -48,7 +48,7 @@ func (t *Transport) dialForever(p *peer) {
 		unwelcome := errors.Is(err, errUnwelcome) && !p.unwelcome.Swap(true)
 		taken := errors.Is(err, errRival) && !p.taken.Swap(true)
 		if !early && !p.missed.Swap(true) || foreign || unwelcome || taken {
-			t.cfg.Log.Warn("no link to peer, retrying", "self", t.cfg.Self, "peer", p.principal, "addr", p.addr, "err", err)
+			t.cfg.Log.Warn("no connection to peer, retrying", "self", t.cfg.Self, "peer", p.principal, "addr", p.addr, "err", err)
 		}
 		// Half of the delay is random, so that peers do not all reconnect to a restarted replica at once.
 		t.pause(wait/2 + rand.N(wait/2+1))
@@ -211,7 +211,7 @@ func (t *Transport) admit(raw net.Conn) {
 			return
 		}
 		err = t.serve(p, established{conn: conn, meter: meter, frames: newFrameReader(conn, t.cfg.MaxFrame)})
-		t.cfg.Log.Debug("link down", "self", t.cfg.Self, "peer", p.principal, "err", err)
+		t.cfg.Log.Debug("connection down", "self", t.cfg.Self, "peer", p.principal, "err", err)
 	})
 }
 

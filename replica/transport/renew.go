@@ -110,7 +110,7 @@ func (t *Transport) renewal(p *peer, config *tls.Config, ended <-chan error, bef
 			next.renews = l
 			return &next, nil
 		}
-		t.cfg.Log.Debug("a link is not renewed yet", "self", t.cfg.Self, "peer", p.principal, "err", err)
+		t.cfg.Log.Debug("a connection is not renewed yet", "self", t.cfg.Self, "peer", p.principal, "err", err)
 		pause = min(2*pause, renewalPauseMax) // all gateways complain together, maybe of an overload
 		ticker.Reset(pause)
 	}

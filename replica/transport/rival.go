@@ -117,7 +117,7 @@ func (t *Transport) refuseRival(p *peer, conn *tls.Conn) error {
 		return nil
 	}
 	if !proven {
-		return fmt.Errorf("there is a link to %v already, which may be dead", p.principal)
+		return fmt.Errorf("there is a connection to %v already, which may be dead", p.principal)
 	}
 	r := p.rival()
 	if first {

@@ -352,7 +352,7 @@ func (t *Transport) serve(p *peer, e established) error {
 	if p.missed.Swap(false) {
 		level = slog.LevelInfo
 	}
-	t.cfg.Log.Log(t.ctx, level, "link up", "self", t.cfg.Self, "peer", p.principal, "remote", conn.RemoteAddr(), "protocol", conn.ConnectionState().NegotiatedProtocol)
+	t.cfg.Log.Log(t.ctx, level, "connection up", "self", t.cfg.Self, "peer", p.principal, "remote", conn.RemoteAddr(), "protocol", conn.ConnectionState().NegotiatedProtocol)
 	began := time.Now()
 	err := l.run(t.handle, func() {
 		if t.cfg.Up != nil && !e.continues(old) {

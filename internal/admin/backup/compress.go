@@ -89,7 +89,7 @@ func expand(r io.Reader) (io.Reader, error) {
 		return in, from.failed
 	}
 	if c.reader == nil {
-		return nil, fmt.Errorf("it is compressed with %s, and bfsd reads only gzip and zstd: use %[1]s -dc FILE | bfsd import - with the same flags", c.name)
+		return nil, fmt.Errorf("it is compressed with %s, and bfsd reads only gzip and zstd: use %[1]s -dc FILE | bfsd backup verify - with the same flags; restore reads a pipe, too", c.name)
 	}
 	plain, err := c.reader(in)
 	e := expanding{plain, from, c.name}
@@ -127,7 +127,7 @@ func (e expanding) blame(err error) error {
 	case err == nil || errors.Is(err, io.EOF) || e.from.failed != nil:
 		return err
 	case errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return fmt.Errorf("%w: use zstd -dc --long=31 FILE | bfsd import - with the same flags", err)
+		return fmt.Errorf("%w: use zstd -dc --long=31 FILE | bfsd backup verify - with the same flags; restore reads a pipe, too", err)
 	}
 	return damaged("%s cannot expand it: %v", e.name, err)
 }

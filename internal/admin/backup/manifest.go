@@ -48,7 +48,7 @@ type manifestFile struct {
 	Taken   time.Time  `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
 	Lost    uint64     `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
 	stateFile
-	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd import --trust restores."`
+	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd backup restore --trust restores."`
 }
 
 // stateFile identifies one state.
@@ -150,7 +150,7 @@ func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
 		}
 	}
 	if again, err := m.encode(chained); err != nil || !bytes.Equal(again, b) {
-		return nil, false, errors.New("reading the manifest: it is not written as bfsd export writes it")
+		return nil, false, errors.New("reading the manifest: it is not written as bfsd backup create writes it")
 	}
 	return m, chained, nil
 }

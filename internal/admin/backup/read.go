@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/tree"
 	"bfsd/internal/server/spill"
@@ -149,7 +150,7 @@ func (a *reader) check(m *Manifest) {
 	if root := whole.Root(); root != m.Root {
 		a.fail(damaged("the root of its files is %x, but %x in its manifest: something in it was changed", root, m.Root))
 	} else if problems := fsstate.Check(whole); len(problems) > 0 {
-		a.fail(damaged("its file system has %d problems; the first: %v", len(problems), problems[0]))
+		a.fail(damaged("its file system has %s; the first: %v", terminal.Count(len(problems), "problem"), problems[0]))
 	}
 }
 

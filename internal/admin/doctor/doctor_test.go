@@ -116,7 +116,7 @@ func TestDoctorFindings(t *testing.T) {
 		{"nothing", func(*patient) {}, Fine, "states", "no replica lags"},
 		{"one replica", func(p *patient) { p.x.cluster.Replicas = p.x.cluster.Replicas[:1] }, Warning, "configuration", "tolerates no fault"},
 		{"memory", func(p *patient) { p.x.cluster.Durability = config.Memory }, Warning, "configuration", "durability is memory"},
-		{"mixed addresses", func(p *patient) { p.x.cluster.Replicas[2].Peer = "192.0.2.1:7" }, Wrong, "configuration", "3 replicas have loopback addresses and 1 have not"},
+		{"mixed addresses", func(p *patient) { p.x.cluster.Replicas[2].Peer = "192.0.2.1:7" }, Wrong, "configuration", "have loopback addresses: 3 of 4"},
 		{"one machine", func(p *patient) {
 			for i := range p.x.cluster.Replicas {
 				p.x.cluster.Replicas[i].Peer = fmt.Sprintf("192.0.2.%d:%d", 1+i/2, 7+i)
@@ -181,7 +181,7 @@ func TestDoctorFindings(t *testing.T) {
 		{"lag", func(p *patient) { p.statuses[1].Committed = 10 }, Warning, "replica 1", "990 batches behind"},
 		{"doubt", func(p *patient) { p.statuses[1].InDoubt = true }, Warning, "replica 1", "does not vote"},
 		{"damage", func(p *patient) { p.statuses[1].Damage = []string{"the log's end\x1b[2J"} }, Warning, "replica 1", "damaged: the log's end?[2J"},
-		{"cut off", func(p *patient) { p.statuses[1].Peers = 1 }, Wrong, "replica 1", "links to 1 other replicas, and needs 2"},
+		{"cut off", func(p *patient) { p.statuses[1].Peers = 1 }, Wrong, "replica 1", "connections to 1 other replica, and needs 2"},
 		{"its disk is full", func(p *patient) { p.statuses[1].Disk = &observe.DiskUse{FreeBytes: 1 << 20} }, Warning, "replica 1", "has only 1.0 MiB left"},
 		{"small disks", func(p *patient) {
 			for i := range p.statuses {
@@ -202,7 +202,7 @@ func TestDoctorFindings(t *testing.T) {
 				p.statuses[i].Gateways = []observe.Gateway{{ID: 100, Liars: 1 << 2}}
 			}
 		}, Wrong, "replica 2", "wrong replies, says gateway 100"},
-		{"two in doubt", func(p *patient) { p.statuses[1].InDoubt, p.statuses[2].InDoubt = true, true }, Wrong, "group", "stands still"},
+		{"two in doubt", func(p *patient) { p.statuses[1].InDoubt, p.statuses[2].InDoubt = true, true }, Wrong, "group", "is unavailable"},
 		{"an accusation of yesterday", func(p *patient) {
 			p.statuses[3].Suspicions = []observe.Suspicion{{Replica: 1, What: "equivocation", Count: 2, LastMs: time.Now().Add(-26 * time.Hour).UnixMilli()}}
 		}, Warning, "replica 1", "equivocation (2 times, last 26 hours ago)"},
@@ -219,7 +219,7 @@ func TestDoctorFindings(t *testing.T) {
 			identity, err := clusterdir.ReadKey(path, "")
 			p.must(errors.Join(err, os.Remove(path)))
 			p.must(auth.WriteKeyFile(path, identity, []byte("a long passphrase")))
-		}, Warning, "key", "sealed with a passphrase"},
+		}, Warning, "key", "encrypted with a passphrase"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPatient(t)

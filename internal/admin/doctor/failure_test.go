@@ -97,7 +97,7 @@ func TestAFrozenProcessBehindAFirewallShowsByItsLinks(t *testing.T) {
 	p := newPatient(t)
 	p.keepLinks(3)
 	p.pages[3].Close()
-	p.expectWrong("the others have no link to it", "replica 3")
+	p.expectWrong("the others have no connection to it", "replica 3")
 }
 
 func TestAnotherProgramAtTheStatusAddressIsNoClosedPort(t *testing.T) {

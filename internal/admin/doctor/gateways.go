@@ -87,7 +87,7 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 				Advice: "Upgrade it after all replicas. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
 			})
 		default:
-			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy admits every machine, and NFS asks for no key", g.NFS)
+			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy allows every client host, and NFS asks for no key", g.NFS)
 			found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: openGatewayAdvice})
 		}
 	}
@@ -103,7 +103,7 @@ func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {
 		if len(g.unlinked) == 0 {
 			continue
 		}
-		what := "it has no link to " + numbered(g.unlinked)
+		what := "it has no connection to " + numbered(g.unlinked)
 		if len(g.unlinked) > cluster.F() {
 			what += ", so its calls wait"
 		}

@@ -54,7 +54,7 @@ func (x *examination) outdatedClients(all Report) (found bool) {
 			continue
 		case i >= 0 && x.cluster.Clients[i].Backup:
 			kind = "backup machine"
-			advice = "Upgrade it: at a later feature level it can neither export nor import. The replicas learn of that at its next run."
+			advice = "Upgrade it: at a later feature level it can neither make nor restore backups. The replicas learn of that at its next run."
 		case i >= 0:
 			kind = "gateway"
 		}
@@ -75,6 +75,6 @@ func (x *examination) unseenBackups(all Report, releases map[uint32]clientReleas
 		}
 	}
 	if len(names) > 0 && all.KnowsGateways(x.cluster.F()) {
-		x.ok("backups", "the replicas do not know the release of %s; they learn it at the next export or mirror", strings.Join(names, ", "))
+		x.ok("backups", "the replicas do not know the release of %s; they learn it at the next backup or run of a mirror", strings.Join(names, ", "))
 	}
 }

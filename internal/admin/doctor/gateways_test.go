@@ -22,7 +22,7 @@ func TestGatewaysAreJudgedByFPlusOneReplicas(t *testing.T) {
 		{"a liar invents it", [4][]observe.Gateway{{open}, {}, {}, {}}, ""},
 		{"an earlier gateway", [4][]observe.Gateway{{old}, {old}, {old}, {old}}, "does not tell"},
 		{"earlier replicas", [4][]observe.Gateway{{closed}, {closed}, nil, nil}, ""},
-		{"a firewall", [4][]observe.Gateway{{closed}, {closed}, {}, {}}, "no link to replicas 2, 3, so its calls wait"},
+		{"a firewall", [4][]observe.Gateway{{closed}, {closed}, {}, {}}, "no connection to replicas 2, 3, so its calls wait"},
 	} {
 		var report Report
 		for i, said := range tc.said {

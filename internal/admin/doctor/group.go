@@ -60,7 +60,7 @@ func (x *examination) quorum(all Report) {
 	}
 	switch {
 	case all.Answering() < needed && start != "":
-		x.find(Wrong, "group", start, "%d of %d replicas work, %d are needed: the file system stands still", all.up(), x.cluster.N(), needed)
+		x.find(Wrong, "group", start, "%d of %d replicas work, %d are needed: the file system is unavailable", all.up(), x.cluster.N(), needed)
 	case !v.Serves():
 		advice := all.StrandedAdvice(x.cluster)
 		if !all.stranded(x.cluster.F()) {
@@ -76,14 +76,14 @@ func (x *examination) quorum(all Report) {
 	}
 }
 
-const starvedAdvice = "A replica stays behind if its link is too narrow, or its disk or processor too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
+const starvedAdvice = "A replica stays behind if its network connection, its disk or its CPU is too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
 
 // standing reports why a running replica does not count. accused covers the suspected ones.
 func (x *examination) standing(s *Report, r *Replica) {
 	about := fmt.Sprintf("replica %d", r.ID)
 	switch v := s.Verdict.Replicas[r.ID]; v.State {
 	case verdict.Lagging, verdict.Fetching:
-		x.find(Warning, about, "If it does not catch up (bfsd status --watch), check its links, its disk and its load.", "it %s; it says: %v", v.Why, r.Rejoin)
+		x.find(Warning, about, "If it does not catch up (bfsd status --watch), check its connections, its disk and its load.", "it %s; it says: %v", v.Why, r.Rejoin)
 	case verdict.Starved:
 		x.find(Warning, about, starvedAdvice, "it %s", v.Why)
 	case verdict.InDoubt:
@@ -142,7 +142,7 @@ func (x *examination) reach(all *Report, i int, start string) {
 	case err != nil:
 		x.find(Wrong, about, "Check the network to that machine.", "it cannot be reached: %v", err)
 	case v.Error != "" && all.abandoned(v.ID, x.cluster.F()):
-		x.find(Wrong, about, frozenAdvice, "%s accepts connections, but the others have no link to it, and it gives no status: %s", r.Peer, v.Error)
+		x.find(Wrong, about, frozenAdvice, "%s accepts connections, but the others have no connection to it, and it gives no status: %s", r.Peer, v.Error)
 	case v.failure == garbled:
 		x.find(Warning, about, "Look into its log, and check that no other program has that port.", "its status page does not work: %s", v.Error)
 	case v.failure == unnamed || v.failure == unresolved:

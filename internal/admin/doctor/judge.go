@@ -104,7 +104,7 @@ func (s Report) nearlyFullDirs() string {
 	if files.NearlyFullDirs == 1 {
 		return fmt.Sprintf("1 directory is nearly full: it has used %d %% of its quota or more", fsop.NearlyFullPercent)
 	}
-	return fmt.Sprintf("%d directories are nearly full: they have used %d %% of their quotas or more", files.NearlyFullDirs, fsop.NearlyFullPercent)
+	return fmt.Sprintf("%s are nearly full: they have used %d %% of their quotas or more", terminal.Count(files.NearlyFullDirs, "directory"), fsop.NearlyFullPercent)
 }
 
 const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops. See docs/recovery.md#a-disk-is-full."

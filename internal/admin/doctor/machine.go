@@ -199,7 +199,7 @@ func (x *examination) configuration() {
 		x.find(Warning, "configuration", "Create a cluster of four: bfsd init --dir DIR --hosts a,b,c,d.", "one replica tolerates no fault")
 	}
 	if c.Durability == config.Memory {
-		x.find(Warning, "configuration", `Set durability = "disk" unless you can afford to lose the files.`, "durability is memory: the files are lost when more than %d replicas stop at once", c.F())
+		x.find(Warning, "configuration", `Set durability = "disk" unless you can afford to lose the files.`, "durability is memory: the files are lost when more than %d of the replicas stop at once", c.F())
 	}
 	hosts := map[string]int{}
 	local, exposed := 0, false
@@ -217,9 +217,9 @@ func (x *examination) configuration() {
 	}
 	switch {
 	case local > 0 && local < c.N():
-		x.find(Wrong, "configuration", "Give every replica an address that the others can reach.", "%d replicas have loopback addresses and %d have not", local, c.N()-local)
+		x.find(Wrong, "configuration", "Give every replica an address that the others can reach.", "only some replicas have loopback addresses: %d of %d", local, c.N())
 	case len(hosts) < c.N() && local == 0:
-		x.find(Warning, "configuration", "A failing machine takes down all its replicas: give each its own machine.", "%d replicas run on %d machines", c.N(), len(hosts))
+		x.find(Warning, "configuration", "A failing machine takes down all its replicas: give each its own machine.", "%d replicas run on %s", c.N(), terminal.Count(len(hosts), "machine"))
 	}
 	if exposed {
 		x.ok("configuration", "status pages are on the network without a password; they only show state, and a firewall can restrict them")

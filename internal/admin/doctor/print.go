@@ -100,7 +100,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			fmt.Fprintf(w, "\nreplica %d does not answer at its peer address: %s\n  %s\n", r.ID, r.PeerError, blockedAdvice)
 		}
 		if links := 2 * cluster.F(); s.alone(&r) || r.Up && r.Peers < min(links, s.up()-1) {
-			fmt.Fprintf(w, "\nreplica %d has links to %d other replicas, and needs %d: bfsd doctor looks for the reason\n", r.ID, r.Peers, links)
+			fmt.Fprintf(w, "\nreplica %d has connections to %s, and needs %d: bfsd doctor looks for the reason\n", r.ID, terminal.Count(r.Peers, "other replica"), links)
 		}
 		if r.Rejoin.How != observe.RejoinNone {
 			fmt.Fprintf(w, "\nreplica %d %v\n", r.ID, r.Rejoin)
@@ -141,7 +141,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\nwith read leases for their caches: %s\n", strings.Join(names, ", "))
 	}
 	if names := s.certified(cluster.F()); len(names) > 0 {
-		fmt.Fprintf(w, "\nmachines with certificates: %s\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "\nclient hosts with certificates: %s\n", strings.Join(names, ", "))
 	}
 	if files := s.files(); files != nil && files.Full() {
 		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))
@@ -192,7 +192,7 @@ func (s Report) Line(cluster *config.Cluster) string {
 		case r.Is(verdict.Down, verdict.Starting) && s.Replicas[id].failure != silent:
 			notes = append(notes, fmt.Sprintf("replica %d down", id))
 		case s.alone(&s.Replicas[id]):
-			notes = append(notes, fmt.Sprintf("replica %d has no links", id))
+			notes = append(notes, fmt.Sprintf("replica %d has no connections", id))
 		case r.Is(verdict.InDoubt):
 			notes = append(notes, fmt.Sprintf("replica %d is in doubt", id))
 		case !r.Is(verdict.Good):

@@ -30,7 +30,7 @@ func TestNotReadySaysWhatIsMissing(t *testing.T) {
 		change func(*Replica)
 	}{
 		{"does not answer", func(r *Replica) { r.Up, r.Error = false, "timeout" }},
-		{"links to 1", func(r *Replica) { r.Peers = 1 }},
+		{"connections to 1", func(r *Replica) { r.Peers = 1 }},
 		{"fetches", func(r *Replica) { r.Fetching = true }},
 		{"does not vote", func(r *Replica) { r.InDoubt = true }},
 		{"holds back its replies", func(r *Replica) { r.Muted = true }},

@@ -31,7 +31,7 @@ func (x *examination) space(dir string) error {
 	}
 	switch {
 	case inodes < inodesSpare:
-		x.find(severity, "disk", fewInodesAdvice, "%s has %d inodes left, and %s", dir, inodes, terminal.Size(free))
+		x.find(severity, "disk", fewInodesAdvice, "%s has %s left, and %s", dir, terminal.Count(inodes, "inode"), terminal.Size(free))
 	case free < diskSpare:
 		x.find(severity, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
 	default:

@@ -22,7 +22,7 @@ func (s Report) suspicions() (all []suspicion) {
 	for _, r := range s.Replicas {
 		for _, x := range r.Suspicions[:min(len(r.Suspicions), kinds*len(s.Replicas))] {
 			what := terminal.Printable(x.What)
-			text := fmt.Sprintf("replica %d suspects replica %d: %s (%d times%s)", r.ID, x.Replica, what[:min(len(what), longest)], x.Count, since(x.LastMs, r.ClockMs))
+			text := fmt.Sprintf("replica %d suspects replica %d: %s (%s%s)", r.ID, x.Replica, what[:min(len(what), longest)], terminal.Count(x.Count, "time"), since(x.LastMs, r.ClockMs))
 			all = append(all, suspicion{r.ID, x.Replica, x.What, text})
 		}
 	}
@@ -43,7 +43,7 @@ func since(last, now int64) string {
 
 // harmless explains the suspicions that a correct replica on an unlucky machine causes.
 var harmless = map[string]string{
-	"slow_primary": "Its machine, disk or link was slow, and another replica took over as the primary. Look at its load if that happens again.",
+	"slow_primary": "Its machine, disk or network was slow, and another replica took over as the primary. Look at its load if that happens again.",
 	"bad_choice":   "Its clock and that of the replica that suspects it differ, or did: timedatectl says whether NTP sets them. After an outage this is normal: a proposal that waited for a quorum is old when others see it.",
 }
 

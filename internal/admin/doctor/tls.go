@@ -57,11 +57,11 @@ func (s Report) trustedReplicas() []Finding {
 	}
 	return []Finding{{
 		Severity: Warning, About: numbered(ids), What: "machines with certificates may mount there: a faulty replica can then lie to them, and act as any of them",
-		Advice: "Admit them through a gateway instead (bfsd machine add NAME --export PATH --via GATEWAY), with their former limits, or give each a gateway of its own: see docs/tls.md.",
+		Advice: "Authorize them through a gateway instead (bfsd machine add NAME --export PATH --front-end GATEWAY), with their former limits, or give each a gateway of its own: see docs/tls.md.",
 	}}
 }
 
-const renewAdvice = "Put a new one into its directory tls, by bfsd tls enable or from your own authority; it needs no restart. Mounts with TLS wait while it has none: see docs/tls.md."
+const renewAdvice = "Put a new one into its directory tls, by bfsd tls enable or from your own CA; it needs no restart. Mounts with TLS wait while it has none: see docs/tls.md."
 
 // certificates checks those on this machine, and those that the front ends show.
 func (x *examination) certificates(ctx context.Context, report Report) {

@@ -119,7 +119,7 @@ func (c Export) archive(ctx context.Context, from origin, clusterFile []byte, st
 		return nil, err
 	}
 	if from.Missing() > 0 {
-		c.Tell(fmt.Sprintf("the first links of the chain were not found, so bfsd import --trust needs a cluster.toml of epoch %d or later", from.Missing()))
+		c.Tell(fmt.Sprintf("the first links of the chain were not found, so bfsd backup verify --trust needs a cluster.toml of epoch %d or later", from.Missing()))
 	}
 	s := state.Snapshot()
 	defer s.Release()
@@ -170,7 +170,7 @@ func (c Export) past(whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snap
 		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
 	}
 	if closed {
-		c.Tell("the snapshot does not have today's exported directories at their paths, so a cluster made from this backup admits nobody until bfsd export-policy set says whom")
+		c.Tell("the snapshot does not have today's exported directories at their paths, so a cluster made from this backup allows nobody until bfsd export-policy set says whom")
 	}
 	return state.Snapshot(), nil
 }
@@ -270,10 +270,10 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	cluster := epochs.Chain().Cluster()
 	client := slices.IndexFunc(cluster.Clients, func(g config.Client) bool { return g.Backup })
 	if client < 0 {
-		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s gateway add backup --backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
+		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s backup add-key backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	path := cmp.Or(c.Key, filepath.Join(clusterdir.Client(filepath.Dir(c.Config), &cluster.Clients[client]), "key"))
-	release, err := clusterdir.LockKey(path, "backup", "bfsd export or bfsd mirror")
+	release, err := clusterdir.LockKey(path, "backup", "bfsd backup create or bfsd mirror")
 	if err != nil {
 		return origin{}, err
 	}

@@ -24,7 +24,7 @@ func WriteFile(ctx context.Context, path string, write func(io.Writer) error) (s
 	partial := path + ".partial"
 	err = writeSecret(ctx, partial, func(w io.Writer) error { return backup.Compress(io.MultiWriter(w, &count), path, write) })
 	if errors.Is(err, errReplaced) {
-		return 0, fmt.Errorf("%s was replaced during the backup, by another bfsd export with the same --output; choose another name", partial)
+		return 0, fmt.Errorf("%s was replaced during the backup, by another bfsd backup create with the same --output; choose another name", partial)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("writing the backup: %w", err)

@@ -20,7 +20,7 @@ func TestABackupIsNotAnothersHalf(t *testing.T) {
 		other, err := createSecret(archive + ".partial")
 		return errors.Join(err, other.Close())
 	})
-	if err == nil || !strings.Contains(err.Error(), "another bfsd export") {
+	if err == nil || !strings.Contains(err.Error(), "another bfsd backup create") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(archive); !errors.Is(err, fs.ErrNotExist) {

@@ -11,6 +11,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/admin/mirror"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/core/tree"
 	"bfsd/internal/server/spill"
 	"bfsd/replica"
@@ -92,7 +93,7 @@ func (c Export) salvageMirror(ctx context.Context, in Source) (*backup.Backup, *
 		lost.warning += ". More than pages are lost, so the backup has no snapshots, and files that have lost their names are in /lost+found"
 	}
 	if closed {
-		lost.warning += ". A cluster made from it admits nobody until bfsd export-policy set says whom"
+		lost.warning += ". A cluster made from it allows nobody until bfsd export-policy set says whom"
 	}
 	return b, lost, nil
 }
@@ -106,7 +107,7 @@ func (c Import) readMirror(ctx context.Context, in Source, progress Progress) (*
 	s := b.State.Snapshot()
 	defer s.Release()
 	if problems := fsstate.Check(s); len(problems) > 0 {
-		return nil, c.damaged(fmt.Errorf("its file system has %d problems; the first: %w", len(problems), problems[0]))
+		return nil, c.damaged(fmt.Errorf("its file system has %s; the first: %w", terminal.Count(len(problems), "problem"), problems[0]))
 	}
 	return b, nil
 }

@@ -102,7 +102,7 @@ func (c Export) update(ctx context.Context, m *mirror.Mirror, file *config.Clust
 		return nil, fmt.Errorf("the changes have arrived, but old states were not freed: %w", err)
 	}
 	if m.SharesSlot() {
-		c.Tell("WARNING: so many mirrors have used this key that this one may not notice if the cluster goes back; give it a key of its own")
+		c.Tell("WARNING: so many mirrors have used this key that this one may not notice if the cluster is rolled back; give it a key of its own")
 	}
 	if tooOld != nil { // copying needs no knowledge of the files, and a fresh mirror is better than none
 		return nil, fmt.Errorf("the changes have arrived, but only a newer release can read them: %w", tooOld)

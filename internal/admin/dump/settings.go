@@ -77,7 +77,7 @@ func admittedMachines(state *fsstate.FS) (warnings []string) {
 		return nil
 	}
 	return []string{
-		"WARNING: the backup admits these machines, even if they were revoked since (bfsd machine remove revokes one again): " + strings.Join(names, ", "),
+		"WARNING: the backup authorizes these client hosts, even if they were revoked since (bfsd machine remove revokes one again): " + strings.Join(names, ", "),
 		"they wait until their front ends have certificates: copy each old directory tls beside the new key, " +
 			"or copy the directory authority beside the new operator's key and repeat bfsd tls enable",
 	}

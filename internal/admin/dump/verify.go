@@ -104,7 +104,7 @@ func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [
 	case !claimed.None():
 		return "", c.disbelieve(own, known, at, claimed)
 	case c.Trust != "":
-		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd export --snapshot), the rest of a damaged mirror, or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
+		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd backup create --snapshot), the rest of a damaged mirror, or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
 	}
 	return "signed by nobody: it has a single snapshot or the rest of a damaged mirror, or its last changes are as the disk of one replica had them", nil
 }

@@ -92,9 +92,9 @@ func (c *Change) Check() (err error) {
 	}
 	switch {
 	case c.Kind == Grow && len(c.Hosts) != sizeStep:
-		return usagef("--hosts names %d machines: want three, which let the cluster tolerate one more fault", len(c.Hosts))
+		return usagef("--hosts names %s: want three, which let the cluster tolerate one more fault", terminal.Count(len(c.Hosts), "machine"))
 	case len(c.Public) > 0 && len(c.Public) != len(c.Hosts):
-		return usagef("--public names %d keys: want one for each new machine, in the same order", len(c.Public))
+		return usagef("--public names %s: want one for each new machine, in the same order", terminal.Count(len(c.Public), "key"))
 	case c.Listen != "" && net.ParseIP(c.Listen) == nil:
 		return usagef("--listen %q: want an IP address of the new machine without a port, or 0.0.0.0 for all", c.Listen)
 	case c.Port < 0 || c.Port > 1<<16-portsEach:
@@ -209,7 +209,7 @@ func servesOnlyItsMachine(r epoch.Replica) bool { return onLoopback(r.NFS) && !o
 
 func (c Change) move(now group, up []bool) (steps []group, err error) {
 	if len(c.Hosts) != len(now) {
-		return nil, usagef("--hosts names %d machines: want one for each of the %d replicas", len(c.Hosts), len(now))
+		return nil, usagef("--hosts names %s: want one for each of the %d replicas", terminal.Count(len(c.Hosts), "machine"), len(now))
 	}
 	if onLoopback(now[0].Peer) && !listen.IsLoopback(c.Hosts[0]) {
 		if now, err = c.leaveLoopback(now); err != nil {

@@ -134,7 +134,7 @@ func (s *survey) joining(answers []doctor.Replica, checkpoint uint64) (pending [
 		case a.PeerError != "":
 			why = "cannot be reached at its peer address: " + a.PeerError
 		case !a.Epoch.Joining.Admitted:
-			why = "is not admitted yet (if that lasts, check that it reaches the replicas, and has this change's join key)"
+			why = "is not authorized yet (if that lasts, check that it reaches the replicas, and has this change's join key)"
 		case s.offers[id] == nil && a.Epoch.NoOffer != "":
 			why = "does not agree to the plan: " + a.Epoch.NoOffer
 		case s.offers[id] == nil || a.Stable < checkpoint:

@@ -12,7 +12,7 @@ import (
 
 const readersFile = "readers"
 
-var errRepairable = fmt.Errorf("%w; while the cluster runs, bfsd mirror --verify fetches it again; otherwise bfsd export --mirror saves the rest", tree.ErrDamaged)
+var errRepairable = fmt.Errorf("%w; while the cluster runs, bfsd mirror --verify fetches it again; otherwise bfsd backup create --mirror saves the rest", tree.ErrDamaged)
 
 // Reader reads the state that a mirror had when it was opened, while a writer may go on. It changes
 // nothing. Only one goroutine may use it.

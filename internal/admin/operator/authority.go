@@ -11,7 +11,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-const otherPassphrase = "if it has an earlier passphrase, give that once to bfsd tls enable or bfsd machine add, with --authority-passphrase-file"
+const otherPassphrase = "if it has an earlier passphrase, give that once to bfsd tls enable or bfsd machine add, with --ca-passphrase-file"
 
 func (o *Operator) store() certs.Store { return certs.StoreOf(o.keyFile) }
 
@@ -35,7 +35,7 @@ func (o *Operator) authority() (*certs.Authority, error) {
 // AdoptAuthority gives the authority's key the passphrase of the operator's.
 func (o *Operator) AdoptAuthority(earlier []byte) error {
 	if err := o.store().ChangePassphrase(earlier, o.ownPassphrase()); err != nil {
-		return fmt.Errorf("opening the TLS authority with --authority-passphrase-file: %w", err)
+		return fmt.Errorf("opening the TLS CA with --ca-passphrase-file: %w", err)
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (r *keyReplacement) passOnPassphrase() {
 		store = o.store()
 	}
 	if err := store.ChangePassphrase(o.options.Passphrase, r.Passphrase); err != nil {
-		o.options.Tell(fmt.Sprintf("the TLS authority has not got the new key's passphrase: %v; %s", err, otherPassphrase))
+		o.options.Tell(fmt.Sprintf("the TLS CA has not got the new key's passphrase: %v; %s", err, otherPassphrase))
 	}
 }
 
@@ -66,7 +66,7 @@ func (o *Operator) EnableTLS(name string, hosts []string, reset bool) (*certs.Is
 		return nil, err
 	}
 	if known := exports.Certified(policy.Exports); len(known) > 0 && !o.store().Exists() {
-		return nil, fmt.Errorf("%s has no authority, and machines such as %s would not trust a new one: copy that directory from the operator who has it; "+
+		return nil, fmt.Errorf("%s has no CA, and client hosts such as %s would not trust a new one: copy that directory from the operator who has it; "+
 			"if it is lost, first remove the machines (bfsd machine remove)", o.store(), known[0].Name)
 	}
 	authority, err := o.authority()

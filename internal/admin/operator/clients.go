@@ -133,7 +133,7 @@ func newClientKey(home string, id auth.Identity, passphrase []byte) (*auth.Priva
 	case err == nil && made.Cluster == id.Cluster && made.Principal == id.Principal:
 		return made.Key, nil
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, errors.Join(fmt.Errorf("%s is not the key of a new %v: rename it, or add --seal FILE if an earlier attempt has sealed it", path, id.Principal), err)
+		return nil, errors.Join(fmt.Errorf("%s is not the key of a new %v: rename it, or add --encrypt FILE if an earlier attempt has encrypted it", path, id.Principal), err)
 	}
 	if err := atomicfile.MkdirAll(home, 0o700); err != nil {
 		return nil, fmt.Errorf("making the directory of %v: %w", id.Principal, err)

@@ -74,7 +74,7 @@ func dirQuotaError(s fsop.Status, dir string) error {
 	case fsop.ENAMETOOLONG:
 		return fmt.Errorf("the path %.100q is too long: it may have %d bytes, and each name %d", dir, fsop.PathMax, fsop.NameMax)
 	case fsop.ENOSPC:
-		return fmt.Errorf("%s: at most %d directories can have a quota; end some that bfsd quota show lists", name, fsop.DirQuotasMax)
+		return fmt.Errorf("%s: at most %s can have a quota; end some that bfsd quota show lists", name, terminal.Count(fsop.DirQuotasMax, "directory"))
 	case fsop.EMLINK:
 		return fmt.Errorf("%s: quotas nest at most %d deep; end one above it, which bfsd quota show lists", name, fsop.DirQuotaDepthMax)
 	default:

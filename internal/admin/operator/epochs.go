@@ -114,5 +114,5 @@ func (o *Operator) apply(c *epoch.Command) error {
 }
 
 func (o *Operator) notAnOperator() error {
-	return fmt.Errorf("the replicas refuse orders from %v: it is not an operator", o.keys.Self())
+	return fmt.Errorf("the replicas refuse commands from %v: it is not an operator", o.keys.Self())
 }

@@ -94,7 +94,7 @@ func (o *Operator) unexpected(file string, opened *exports.Opening, machines []f
 		from = fmt.Sprintf(" at %v", opened.Machine)
 	}
 	return fmt.Errorf("%s would let NFS clients%s do more in %s through %s than now, because the [[export]] of %s would apply to them; "+
-		"nothing has changed. To keep %s closed to them, give it an [[export]] of its own, for nobody if need be: front_ends = [%q]. If they should have these rights, add --open",
+		"nothing has changed. To keep %s closed to them, give it an [[export]] of its own, for nobody if need be: front_ends = [%q]. If they should have these rights, add --force",
 		file, from, opened.Path, through, opened.Export.Path, opened.Path, config.NoFrontEndName)
 }
 
@@ -116,7 +116,7 @@ func (o *Operator) CloseExports(networks []string) (closed *config.ExportPolicy,
 		}
 	}
 	if len(gateways) == 0 && len(networks) == 0 {
-		return nil, 0, errors.New("the cluster has no gateway, so the files would be inaccessible: allow some clients with --machines")
+		return nil, 0, errors.New("the cluster has no gateway, so the files would be inaccessible: allow some clients with --nfs-clients")
 	}
 	closed.Exports = exports.ForGateways(closed.Exports, gateways, networks)
 	if err := o.Cluster.CheckExports(closed.Exports); err != nil {

@@ -28,7 +28,7 @@ func (o *Operator) SetHistory(change func(*fsop.HistorySettings)) error {
 		case r.Status == fsop.EPERM:
 			return o.notAnOperator()
 		case r.Status != fsop.ENOTSYNC:
-			return fmt.Errorf("the replicas refused the settings of the history with status %d", r.Status)
+			return fmt.Errorf("the replicas refused the settings of the audit log with status %d", r.Status)
 		}
 	}
 }

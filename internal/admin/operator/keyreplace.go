@@ -9,6 +9,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/auth/atomicfile"
@@ -70,7 +71,7 @@ func (r *keyReplacement) resume() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("reading the key that an earlier attempt left: %w; if it is sealed, add --seal FILE", err)
+		return fmt.Errorf("reading the key that an earlier attempt left: %w; if it is encrypted, add --encrypt FILE", err)
 	}
 	if id.Principal != r.who {
 		return fmt.Errorf("%s is the key of %v, not of %v: move it away", r.next, id.Principal, r.who)
@@ -229,7 +230,7 @@ func (r *keyReplacement) refused(s *fsstate.SetKeyResult) error {
 	case fsstate.OK:
 		return nil
 	case fsstate.EPERM:
-		return fmt.Errorf("the replicas refuse orders signed by %v: it is not an operator", r.operator.keys.Self())
+		return fmt.Errorf("the replicas refuse commands signed by %v: it is not an operator", r.operator.keys.Self())
 	case fsstate.ENOTSYNC:
 		return errors.New("another key was replaced at the same time; check bfsd key show, and try again")
 	case fsstate.ENOENT:
@@ -241,9 +242,9 @@ func (r *keyReplacement) refused(s *fsstate.SetKeyResult) error {
 	case fsstate.EEXIST:
 		return errors.New("a member already has that key, or half of it: each needs its own")
 	case fsstate.EFBIG:
-		return fmt.Errorf("%v has had %d keys, which is the limit; add a new client instead: bfsd gateway add", r.who, wire.KeyNumberMax)
+		return fmt.Errorf("%v has had %s, which is the limit; add a new client instead: bfsd gateway add", r.who, terminal.Count(wire.KeyNumberMax, "key"))
 	case fsstate.EBADOP:
-		return errors.New("the replicas do not know this order: have all been upgraded?")
+		return errors.New("the replicas do not know this signed command: have all been upgraded?")
 	default:
 		return fmt.Errorf("the replicas refused it with status %d", s.Status)
 	}

@@ -123,7 +123,7 @@ func earlierHeir(dir string, begun *config.Cluster, cluster auth.ClusterID, pass
 	path := filepath.Join(clusterdir.Client(dir, &heir), "key")
 	id, err := auth.ReadKeyFile(path, func() ([]byte, error) { return passphrase, nil })
 	if err != nil {
-		return heir, fmt.Errorf("reading the new operator's key: %w; repeat an earlier --seal, or choose a new --dir", err)
+		return heir, fmt.Errorf("reading the new operator's key: %w; repeat an earlier --encrypt, or choose a new --dir", err)
 	}
 	if passphrase == nil || clusterdir.Sealed(path) {
 		return heir, nil

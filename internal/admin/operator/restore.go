@@ -64,7 +64,7 @@ func pathRefused(r *fsstate.CommandSnapshotsResult, order *fsstate.RestoreOrder)
 	case r.Status == fsstate.EINVAL:
 		return fmt.Errorf("%q is no valid path: it begins with /, and has no . or .. and no name of more than %d bytes", r.Failed, fsstate.NameMax)
 	case r.Status == fsstate.EXDEV:
-		return fmt.Errorf("files of the export %q would come into another export, which other machines may use: choose paths within one export, or add --yes", r.Failed)
+		return fmt.Errorf("files of the export %q would come into another export, which other machines may use: choose paths within one export, or add --force", r.Failed)
 	case r.Status == fsstate.EEXIST:
 		return fmt.Errorf("%q exists: give --to a new name, or restore in place without it", r.Failed)
 	case r.Status == fsstate.ENOENT && r.Live:

@@ -281,7 +281,7 @@ func (w *town) take() (name string, err error) {
 			policy.Exports = slices.Delete(policy.Exports, i, i+1)
 		}
 		_, err = w.SetExports("policy.toml", policy, false)
-		if err != nil && strings.Contains(err.Error(), "--open") {
+		if err != nil && strings.Contains(err.Error(), "add --force") {
 			err = nil
 		}
 		return fmt.Sprintf("set %+v", policy.Exports), err

@@ -16,7 +16,7 @@ func (o *Operator) passphraseFor(c *config.Client, named []byte) []byte {
 		return named
 	}
 	if o.options.Passphrase == nil {
-		o.options.Log.Warn("the new key file is in clear text, although the old ones are sealed with a passphrase: --seal FILE seals it", "client", c.Name)
+		o.options.Log.Warn("the new key file is in clear text, although the old ones are encrypted with a passphrase: --encrypt FILE encrypts it", "client", c.Name)
 	}
 	return o.options.Passphrase
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/snapshots"
 )
 
@@ -71,7 +72,7 @@ func (o *Operator) snapshotsRefused(s fsstate.Status, name string) error {
 	case fsstate.EEXIST:
 		return fmt.Errorf("there is a snapshot %q already: choose another name", name)
 	case fsstate.EFBIG:
-		return fmt.Errorf("there are %d snapshots beside those of the schedule, and no more are possible: delete one first", fsstate.SnapshotsByHandMax)
+		return fmt.Errorf("there are %s beside those of the schedule, and no more are possible: delete one first", terminal.Count(fsstate.SnapshotsByHandMax, "snapshot"))
 	case fsstate.EBADOP:
 		return snapshots.ErrOldRules
 	default:

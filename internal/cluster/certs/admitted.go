@@ -20,12 +20,12 @@ type Exports func() ([]fsop.ExportEntry, error)
 func (o *Offer) awaited(lack error) error {
 	list, err := o.exports()
 	if err != nil {
-		return fmt.Errorf("%w, and the export policy may admit machines with certificates: %w", lack, err)
+		return fmt.Errorf("%w, and the export policy may authorize client hosts with certificates: %w", lack, err)
 	}
 	for _, e := range list {
 		for _, m := range fsop.Machines(e.Machines) {
 			if m.Key.IsValid() {
-				return fmt.Errorf("%w; machines such as %s wait for it", lack, m.Name)
+				return fmt.Errorf("%w; client hosts such as %s wait for it", lack, m.Name)
 			}
 		}
 	}
@@ -39,7 +39,7 @@ func (o *Offer) logIfRefused(h rpc.Holder) {
 		return
 	}
 	if o.refused.isNew(h.Addr) {
-		o.log.Warn("no export of this front end admits a machine's key: it is revoked, not admitted yet, or renewed with a new key", "machine", h.Name)
+		o.log.Warn("no export of this front end authorizes a client host's key: it is revoked, not authorized yet, or renewed with a new key", "machine", h.Name)
 	}
 }
 

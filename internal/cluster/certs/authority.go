@@ -135,13 +135,13 @@ func (s Store) Open(operator auth.Identity, passphrase []byte) (*Authority, erro
 		err = errors.Join(atomicfile.MkdirAll(string(s), 0o700), auth.WriteKeyFile(s.KeyFile(), id, passphrase))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("opening the TLS authority: %w", err)
+		return nil, fmt.Errorf("opening the TLS CA: %w", err)
 	}
 	a := &Authority{store: s, key: id.Key.TLSKey()}
 	if s.Exists() {
 		chain, err := Read(s.path(AuthorityFile))
 		if err != nil {
-			return nil, fmt.Errorf("opening the TLS authority: %w", err)
+			return nil, fmt.Errorf("opening the TLS CA: %w", err)
 		}
 		a.cert = chain[0]
 		return a, nil

@@ -97,7 +97,7 @@ func CheckMachine(chain []*x509.Certificate, now time.Time) error {
 	forAll := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 	forClients := slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) || slices.ContainsFunc(leaf.UnknownExtKeyUsage, rpcClient.Equal)
 	if leaf.IsCA || (!forAll && !forClients) {
-		return fmt.Errorf("the certificate of %q is an authority's or a server's: give the machine's own", nameOf(leaf))
+		return fmt.Errorf("the certificate of %q is a CA's or a server's: give the machine's own", nameOf(leaf))
 	}
 	return CheckTime(chain, now)
 }

@@ -44,7 +44,7 @@ func (a *Authority) FrontEnd(r Request) (*Issued, error) {
 		r.Hosts = slices.Concat(r.Hosts, earlier)
 		others, err = Read(filepath.Join(r.Dir, AuthorityFile))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%w; correct the file, or add --reset to drop its authorities", err)
+			return nil, fmt.Errorf("%w; correct the file, or add --reset to drop its CAs", err)
 		}
 		issued.Foreign, err = a.foreign(r, others)
 		if err != nil {
@@ -80,7 +80,7 @@ func (a *Authority) earlierHosts(r Request) ([]string, error) {
 		return hosts, nil
 	}
 	if !a.signed(chain[0]) && len(r.Machines) > 0 {
-		return nil, fmt.Errorf("%s is from another authority, and machines such as %s may trust only that one: renew it there, or add --reset to replace it", path, r.Machines[0])
+		return nil, fmt.Errorf("%s is from another CA, and client hosts such as %s may trust only that one: renew it there, or add --reset to replace it", path, r.Machines[0])
 	}
 	return append(hosts, Hosts(chain[0])...), nil
 }
@@ -98,7 +98,7 @@ func (a *Authority) foreign(r Request, trusted []*x509.Certificate) (names []str
 			continue
 		}
 		if copies[name] != nil && len(trusted) == 1 && a.cert.Equal(trusted[0]) {
-			return nil, fmt.Errorf("%s lacks the authority of %s, whose mounts would fail with it: append that authority's certificate, or add --reset to do without",
+			return nil, fmt.Errorf("%s lacks the CA of %s, whose mounts would fail with it: append that CA's certificate, or add --reset to do without",
 				filepath.Join(r.Dir, AuthorityFile), name)
 		}
 		names = append(names, name)

@@ -40,7 +40,7 @@ func TestAFrontEndKeepsItsNamesAndAuthorities(t *testing.T) {
 	kit.Write(t, trusted, other.PEM()+other.PEM()[:200], 0o644)
 	enable("c", false, "correct the file")
 	other.Issue(t, "hub", time.Hour).Write(t, filepath.Join(dir, "tls"))
-	enable("c", false, "from another authority")
+	enable("c", false, "from another CA")
 	enable("c", true, "[c] 1 []")
 }
 
@@ -54,7 +54,7 @@ func TestAnOutdatedCopyDropsNoAuthority(t *testing.T) {
 	}{
 		{"a store from before the admission", false, false, "", "0 [laptop]"},
 		{"that store, and a copy of ca.crt", false, true, "", "1 [laptop]"},
-		{"a ca.crt from before the second authority", true, true, "", "lacks the authority of laptop"},
+		{"a ca.crt from before the second authority", true, true, "", "lacks the CA of laptop"},
 		{"a ca.crt with what may be the machine's root", true, true, third.PEM(), "2 [laptop]"},
 		{"a complete ca.crt", true, true, other.PEM(), "2 []"},
 	} {

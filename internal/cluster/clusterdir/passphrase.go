@@ -15,7 +15,7 @@ import (
 // error, as earlier releases accepted such files.
 func WarnOfOpenPassphrase(path string, log *slog.Logger) {
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && !auth.Private(info) {
-		log.Warn("other users can read the passphrase: run chmod 600 on the file, and if somebody may have read it, replace the keys that it seals",
+		log.Warn("other users can read the passphrase: run chmod 600 on the file, and if somebody may have read it, replace the keys that it encrypts",
 			"file", path, "mode", info.Mode())
 	}
 }

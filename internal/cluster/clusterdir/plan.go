@@ -16,6 +16,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 	"bfsd/replica/config"
 )
@@ -49,7 +50,7 @@ func (c Plan) Check() error {
 		return fmt.Errorf("looking for a cluster in %s: %w", c.Dir, err)
 	}
 	if !slices.Contains(GroupSizes, len(c.Hosts)) {
-		return exit.With(exit.Usage, fmt.Errorf("--hosts names %d machines: want 3f+1 of them, one of %v, to tolerate f faulty ones", len(c.Hosts), GroupSizes))
+		return exit.With(exit.Usage, fmt.Errorf("--hosts names %s: want 3f+1 of them, one of %v, to tolerate f faulty ones", terminal.Count(len(c.Hosts), "machine"), GroupSizes))
 	}
 	if err := checkHosts(c.Hosts, "--port sets the replicas' ports"); err != nil {
 		return err

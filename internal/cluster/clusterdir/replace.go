@@ -103,7 +103,7 @@ func vacant(home string, id uint32) error {
 // warnOfClearText logs that a new key file will be less protected than the one that it replaces.
 func warnOfClearText(log *slog.Logger, home string, passphrase []byte) {
 	if passphrase == nil && Sealed(filepath.Join(home, "key")) {
-		log.Warn("the new key file is in clear text, although the old one is sealed with a passphrase: --passphrase-file FILE seals it", "dir", home)
+		log.Warn("the new key file is in clear text, although the old one is encrypted with a passphrase: --passphrase-file FILE encrypts it", "dir", home)
 	}
 }
 
@@ -124,7 +124,7 @@ func ReplaceClient(ctx context.Context, log *slog.Logger, dir string, id wire.Cl
 		return nil, nil, exit.With(exit.Usage, fmt.Errorf("--replace-client %d: %s has no [[client]] with that id", id, path))
 	}
 	if cluster.Clients[i].KeyNumber > 0 {
-		return nil, nil, fmt.Errorf("--replace-client %d: the replicated state has a newer key for it, which overrides cluster.toml; use bfsd key replace --config %s --member %d", id, terminal.Quote(path), id)
+		return nil, nil, fmt.Errorf("--replace-client %d: the replicated state has a newer key for it, which overrides cluster.toml; use bfsd key replace --config %s %d", id, terminal.Quote(path), id)
 	}
 	who := wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
 	home := Client(dir, &cluster.Clients[i])

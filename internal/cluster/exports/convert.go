@@ -157,7 +157,7 @@ func (c *conversion) networks(e *etcEntry) (networks []netip.Prefix, err error) 
 	switch kind := e.kind(); {
 	case kind == etcAnybody:
 		if e.client == "" {
-			c.note(e, "no client is named, so every machine is admitted, as before; is there a space before a parenthesis?")
+			c.note(e, "no client is named, so every client host is allowed, as before; is there a space before a parenthesis?")
 		}
 		return nil, nil
 	case kind > etcNetwork:
@@ -183,7 +183,7 @@ func (c *conversion) networks(e *etcEntry) (networks []netip.Prefix, err error) 
 		c.note(e, "replaced by its present addresses %v", networks)
 	}
 	if slices.ContainsFunc(networks, onLoopback) {
-		return networks, errors.New("a loopback address would admit the machine of every gateway")
+		return networks, errors.New("a loopback address would allow the machine of every gateway")
 	}
 	return networks, nil
 }

@@ -33,7 +33,7 @@ func TestEtcExportsAreConvertedWithoutWideningAccess(t *testing.T) {
 	for _, c := range [][3]string{
 		{"/a", "/a ro root", "--reserved-ports"},
 		{"/a desk (rw)", "/a ro root 10.0.0.9/32; /a root", "a space before"},
-		{"/a desk -rw", "/a ro root 10.0.0.9/32; /a root", "every machine"},
+		{"/a desk -rw", "/a ro root 10.0.0.9/32; /a root", "every client host"},
 		{"/a -rw 10.0.0.1 desk() -no_root_squash fd00::/8", "/a root 10.0.0.1/32 10.0.0.9/32; /a fd00::/8", "present addresses"},
 		{"/a *(rw) 10.0.0.1/255.0.0.0 10.1.0.0/16(rw,)\n/a/ desk(rw)", "/a root 10.0.0.9/32; /a ro root 10.0.0.0/8; /a root 10.1.0.0/16; /a root", ""},
 		{"\ufeff\"/a b\" desk\\\r\n @g #c \\\r\n/a#\\040 *", "/a b ro root 10.0.0.9/32; /a#  ro root", `line 2, "@g": left out`},

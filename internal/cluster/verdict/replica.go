@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/observe"
 )
 
@@ -64,13 +65,13 @@ func Own(s *observe.Status, epoch uint64, f int) Replica {
 	case s.Stall.Hangs():
 		return because(Hung, "hangs: its event loop has not run for %d s", s.Stall.LoopMs/1000)
 	case s.Peers < 2*f:
-		return because(CutOff, "has links to %d other replicas, and needs %d", s.Peers, 2*f)
+		return because(CutOff, "has connections to %s, and needs %d", terminal.Count(s.Peers, "other replica"), 2*f)
 	case s.InDoubt:
 		return because(InDoubt, "does not vote yet, because it may have forgotten what it said")
 	case s.Fetching:
 		return because(Fetching, "fetches the state")
 	case lag(s.Rejoin.Executed, s.Rejoin.Target) > ownLagMax:
-		return because(Lagging, "is %d batches behind", s.Rejoin.Target-s.Rejoin.Executed)
+		return because(Lagging, "is %s behind", terminal.Count(s.Rejoin.Target-s.Rejoin.Executed, "batch"))
 	case s.Rejoin.Pace.Lags():
 		return because(Lagging, "is at least %d s behind", s.Rejoin.Pace.BehindMs/1000)
 	case s.Muted:

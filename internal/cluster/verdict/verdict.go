@@ -72,9 +72,9 @@ func (v *Verdict) Standstill() string {
 		return "this machine cannot tell whether the file system works"
 	}
 	if !v.QuorumOf(Good) && v.QuorumOf(Good, Suspected, Contradicted) {
-		return "the file system stands still, unless an accused replica works correctly now"
+		return "the file system is unavailable, unless an accused replica works correctly now"
 	}
-	return "the file system stands still"
+	return "the file system is unavailable"
 }
 
 // Unknown reports that the replicas which could not be asked may complete a quorum.
@@ -120,7 +120,7 @@ func (v *Verdict) allowForLinks(g group, working []int) {
 			continue
 		}
 		v.Spare = max(v.Spare-1, 0)
-		v.Limits = append(v.Limits, fmt.Sprintf("replicas %d and %d have no link to each other", meshed[i], id))
+		v.Limits = append(v.Limits, fmt.Sprintf("replicas %d and %d have no connection to each other", meshed[i], id))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/observe"
 )
 
@@ -34,9 +35,9 @@ func (g group) judge(id int, own Replica, committed uint64) Replica {
 	case !own.Is(Good):
 		return own
 	case !g.outage && g.others(id, func(o *observe.Status) bool { return LacksLink(o, id) }) > g.f:
-		return because(CutOff, "has too few links, say the others")
+		return because(CutOff, "has too few connections, say the others")
 	case lag(s.Committed, committed) > seenLagMax:
-		return because(Lagging, "is %d batches behind", committed-s.Committed)
+		return because(Lagging, "is %s behind", terminal.Count(committed-s.Committed, "batch"))
 	case !g.outage && g.others(id, func(o *observe.Status) bool { return o.Active && o.View != s.View }) > g.f:
 		return because(ChangingView, "is in view %d, unlike the others", s.View)
 	}

@@ -28,7 +28,7 @@ type RulesError struct{ Rules Rules }
 
 // Error implements error.
 func (e *RulesError) Error() string {
-	return fmt.Sprintf("the state has rules version %d, this bfsd supports up to %d: %v", e.Rules, RulesNewest, ErrTooOld)
+	return fmt.Sprintf("the state has feature level %d, this bfsd supports up to %d: %v", e.Rules, RulesNewest, ErrTooOld)
 }
 
 // Is makes the error an ErrTooOld.

@@ -15,7 +15,7 @@ import (
 var (
 	ErrInPlace  = errors.New("the replica has voted with its present store, and must keep that: start it as it is")
 	ErrOutdated = errors.New("the store with which the replica last voted is not among those set aside, " +
-		"and with another it could contradict itself; bfsd export --stopped still reads their files")
+		"and with another it could contradict itself; bfsd backup create --stopped still reads their files")
 	ErrNone = errors.New("no store with which the replica has voted is set aside there")
 )
 

@@ -51,7 +51,7 @@ func (r *rules) propose(choice []byte) []byte {
 
 func (r *rules) check(raise fsstate.Rules) error {
 	if raise > r.voted {
-		return fmt.Errorf("checking the proposed rules: version %d, and the replicas have agreed on %d", raise, r.voted)
+		return fmt.Errorf("checking the proposed feature level: it is %d, and the replicas have agreed on %d", raise, r.voted)
 	}
 	return nil
 }

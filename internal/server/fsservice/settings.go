@@ -120,7 +120,7 @@ func Overruled(cluster *config.Cluster, state *fsstate.Snapshot) (overruled []st
 		return nil // the replicas are starting
 	}
 	if now == nil {
-		return []string{fmt.Sprintf("the clients: the cluster takes no orders until %d replicas have the same cluster.toml", quorum)}
+		return []string{fmt.Sprintf("the clients: the cluster takes no signed commands until %d replicas have the same cluster.toml", quorum)}
 	}
 	tell := func(format string, args ...any) {
 		if len(overruled) < overruledMax {

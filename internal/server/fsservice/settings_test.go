@@ -101,7 +101,7 @@ func TestAStartingGroupHasNoWrongFile(t *testing.T) {
 		vote := &fsstate.VoteSettings{Configuration: Configuration(&file)}
 		s.Execute(wire.ClientID(voted), fsstate.EncodeOp(&fsstate.Op{Args: vote}), s.Propose(1))
 	}
-	if told := Overruled(cluster, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], "takes no orders") {
+	if told := Overruled(cluster, fs.Snapshot()); len(told) != 1 || !strings.Contains(told[0], "takes no signed commands") {
 		t.Errorf("after three votes for different files: %q", told)
 	}
 }

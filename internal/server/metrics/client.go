@@ -39,5 +39,5 @@ func Client(c *client.Client) prometheus.Collector {
 
 var (
 	clientReplies = prometheus.NewDesc("bfsd_client_replies_total", "Replies compared with the result, by replica and outcome: matched, mismatched, read_differed or invalid.", []string{"replica", "outcome"}, nil)
-	clientLinks   = prometheus.NewDesc("bfsd_client_link_up", "1 while this front end has a link to the replica.", []string{"replica"}, nil)
+	clientLinks   = prometheus.NewDesc("bfsd_client_link_up", "1 while this front end has a connection to the replica.", []string{"replica"}, nil)
 )

@@ -17,5 +17,5 @@ func historyReach(on bool, since, now fsstate.Time) prometheus.Metric {
 	case since == 0:
 		reach = math.Inf(1)
 	}
-	return gauge("bfsd_history_reach_seconds", "How far back the history lacks no record; 0 if it is off, +Inf if it has all.", reach)
+	return gauge("bfsd_history_reach_seconds", "How far back the audit log lacks no record; 0 if it is off, +Inf if it has all.", reach)
 }

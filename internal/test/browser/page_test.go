@@ -152,7 +152,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	timeline := `document.querySelector("#timeline").innerText`
 	b.await("the timeline to tell of the new view", fmt.Sprintf(timeline+`.includes("view %d began, replica %d leads (reported by replicas %s)")`, after.View, after.Primary, others))
 	b.await("the timeline to tell why", fmt.Sprintf(`/new primary \(view %d\): (the primary could not be reached|a request waited|a proposal was not agreed)/.test(`+timeline+`)`, after.View))
-	b.await("the timeline to tell of the lost links", fmt.Sprintf(timeline+`.includes("replicas %s lost the link to replica %d")`, others, dead))
+	b.await("the timeline to tell of the lost links", fmt.Sprintf(timeline+`.includes("replicas %s lost the connection to replica %d")`, others, dead))
 	b.await("a request's way without the dead replica", `/^[1-3] 2 4 6 3$/.test(`+arrows+`)`)
 	b.await("the dead replica's lane", `document.querySelectorAll("#flow .lane.down").length === 1`)
 	b.await("plain words", `!/dial tcp|_primary|f\+1/.test(document.body.innerText)`)

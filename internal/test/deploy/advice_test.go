@@ -188,12 +188,12 @@ func backupAdvice(o *obedient) {
 	o.do("mkdir /root/unpacked")
 	o.help("export").command("tar").with("FILE", archive, "DIR", "/root/unpacked").obey()
 	o.do("grep 'the only copy' /root/unpacked/home/precious")
-	o.source().command("bfsd import --trust").and("cluster.toml --check " + archive).obey()
+	o.source().command("bfsd backup verify --trust").and("cluster.toml " + archive).obey()
 	o.do("zstd --long=31 <" + archive + " >/root/long.zst")
 	long := o.fail("bfsd import --check /root/long.zst")
-	long.command("zstd").with("FILE", "/root/long.zst").and(long.command("bfsd import").and("--check").line).obey()
+	long.command("zstd").with("FILE", "/root/long.zst").and(long.command("bfsd backup verify").line).obey()
 	o.do("bfsd snapshot create one-1")
-	o.source().command("bfsd export --snapshot").and("one-1 --output /root/one.tar").obey()
+	o.source().command("bfsd backup create --snapshot").and("one-1 --output /root/one.tar").obey()
 
 	o.help("export").command("bfsd mirror").and("--dir /root/mirror").obey()
 	o.source().command("bfsd mirror --verify").and("--dir /root/mirror").obey()
@@ -238,7 +238,7 @@ func tlsAdvice(o *obedient) {
 	added.command("bfsd export-policy close --front-end").and("gateway").obey()
 	o.do("mkdir -p ../bfsd/replica-1; mv replica-1/tls ../bfsd/replica-1; ../bfsd/install replica 1; test ! -e ../bfsd/replica-1/tls/tls.key; bfsd wait")
 	found := o.do("bfsd doctor | tee /root/found; grep -q 'ok .*TLS of replica-1' /root/found")
-	found.command("bfsd machine add --export --via").with("NAME", "desk", "PATH", "/", "GATEWAY", "gateway").obey()
+	found.command("bfsd machine add --export --front-end").with("NAME", "desk", "PATH", "/", "GATEWAY", "gateway").obey()
 	o.do("! bfsd status | grep 'machines with certificates may mount'")
 	o.source().command("bfsd machine remove").and("desk").obey()
 }
@@ -262,7 +262,7 @@ func keyAdvice(o *obedient) {
 	_, public, _ := strings.Cut(strings.TrimSpace(made.text), "--public ")
 	examples.command("bfsd key replace --public").and(public + " --member 103 --number 4").obey()
 	o.fail("bfsd remove").command("bfsd gateway remove").with("NAME", "laptop").obey()
-	o.source().command("bfsd gateway add --backup").with("add backup", "add offsite", "%s", "cluster.toml").obey()
+	o.source().command("bfsd backup add-key").with("add-key backup", "add-key offsite", "%s", "cluster.toml").obey()
 	o.fail("bfsd gateway --key backup-101/key").command("bfsd export").and("--output /root/again.tar").obey()
 }
 

@@ -388,7 +388,7 @@ func (r *rescuer) lostOperator() {
 
 	r.do("mv /root/bfsd-rescue/* /root/lost/backup-101 .; cp -a /root/lost/operator-102/authority operator-*/")
 	found.command("bfsd gateway remove").with("NAME", "spy").do()
-	found.command("bfsd key replace --member").with("NAME", "laptop").do()
+	found.command("bfsd key replace").with("NAME", "laptop").do()
 	r.do("bfsd gateway list >/root/said; ! grep -E 'spy|boss|^102' /root/said")
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
 	clients := r.next("The operator's key is lost")

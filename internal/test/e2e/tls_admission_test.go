@@ -223,7 +223,7 @@ func TestTheAuthorityGetsTheOperatorsPassphrase(t *testing.T) {
 	c.bfsd("machine add desk --passphrase-file", second)
 
 	kit.Write(t, key, saved, 0o600)
-	if out := c.exits(1, "machine add lap --passphrase-file", second); !strings.Contains(out, "--authority-passphrase-file") {
+	if out := c.exits(1, "machine add lap --passphrase-file", second); !strings.Contains(out, "--ca-passphrase-file") {
 		t.Errorf("an older copy of the authority is locked, without advice: %s", out)
 	}
 	for range 2 {

@@ -223,7 +223,7 @@ func keepsLockAndDataAcrossARestart(m tlsMachine) {
 }
 
 func isRevoked(m tlsMachine) {
-	if status := m.c.bfsd("status"); !strings.Contains(status, "machines with certificates: desk") {
+	if status := m.c.bfsd("status"); !strings.Contains(status, "client hosts with certificates: desk") {
 		m.t.Errorf("the status does not name the machine:\n%s", status)
 	}
 	m.c.types(m.t, "revoke")

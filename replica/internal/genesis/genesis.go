@@ -71,7 +71,7 @@ func Open(r io.Reader) (g *Reader, frames [][]byte, err error) {
 	g = &Reader{in: bufio.NewReaderSize(r, 1<<20)}
 	magic := make([]byte, len(Magic))
 	if _, err := io.ReadFull(g.in, magic); err != nil || string(magic) != Magic {
-		return nil, nil, errors.New("it is not a file that bfsd import wrote as genesis")
+		return nil, nil, errors.New("it is not a file that bfsd backup restore wrote as genesis")
 	}
 	count, err := g.number(wire.MaxReplicas)
 	if err != nil {

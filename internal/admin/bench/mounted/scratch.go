@@ -99,7 +99,7 @@ func (s *Scratch) checkSpace(w workload.Spec) error {
 		return fmt.Errorf("a run needs about %s, and %s are free: %w", terminal.Size(need), terminal.Size(free), unix.ENOSPC)
 	}
 	if free := unsigned(st.Ffree); st.Files > 0 && free < uint64(inodes) {
-		return fmt.Errorf("a run needs about %d inodes, and %d are free: %w", inodes, free, unix.ENOSPC)
+		return fmt.Errorf("a run needs about %s, and %d are free: %w", terminal.Count(inodes, "inode"), free, unix.ENOSPC)
 	}
 	// An exhausted quota may show only in a write.
 	if err := s.fs.WriteFile(filepath.Join(s.path, "probe"), []byte("probe")); err != nil {
