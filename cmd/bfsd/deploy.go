@@ -19,12 +19,12 @@ type deployCmd struct {
 	DryRun    bool          `help:"Check the hosts, and print the plan."`
 	User      string        `placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
 	Skip      []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
-	Program   []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its processor (default: this one)."`
-	Yes       bool          `help:"Do not ask before the feature level rises, or before --restore ends a cluster."`
+	Program   []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
+	Yes       bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while ssh needs files on NFS."`
 	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
-	Restore   bool          `help:"Let an imported cluster take over the machines of another, whose data are set aside."`
+	Restore   bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
 	Overwrite bool          `help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed."`
-	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up (${default})."`
+	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
 }
 
 func (deployCmd) Help() string {
@@ -38,19 +38,26 @@ Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deploy
 
 var errNoTimeout = exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
 
+// examineTime covers the waits of doctor for replicas that do not answer.
+const examineTime = 30 * time.Second
+
 func (c deployCmd) Run(p *process) error {
 	if c.Timeout <= 0 {
 		return errNoTimeout
 	}
 	whole, err := rollout.Run(p.ctx, rollout.Options{
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
-		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Overwrite: c.Overwrite, Timeout: c.Timeout,
+		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Overwrite: c.Overwrite, Yes: c.Yes, Timeout: c.Timeout,
 		Out: p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
 	})
 	if err != nil || c.DryRun {
 		return err
 	}
-	findings, err := doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second})
+	var findings []doctor.Finding
+	err = rollout.AccessFiles(p.ctx, "the cluster directory", c.Timeout+examineTime, func() (err error) {
+		findings, err = doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second})
+		return err
+	})
 	if err != nil {
 		return err
 	}

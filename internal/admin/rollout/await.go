@@ -50,13 +50,16 @@ func (d *deployment) unready(m *member) []string {
 	case m.role == roleMirror && (m.ranWithKey || len(m.secrets) == 0): // its next run may be minutes away
 		return nil
 	}
-	return []string{"the replicas have no link from it"}
+	return []string{"the replicas have no connection from it"}
 }
 
 func (d *machines) newcomerFaults(m *member) []string {
 	ctx, cancel := context.WithTimeout(d.ctx, answerTimeout)
 	defer cancel()
 	status, err := statuspage.Status(ctx, nil, m.replica.Status)
+	if err != nil && ctx.Err() != nil {
+		return []string{"its status port does not answer within " + answerTimeout.String()}
+	}
 	if err != nil {
 		return []string{terminal.Printable(err.Error())}
 	}
@@ -66,7 +69,7 @@ func (d *machines) newcomerFaults(m *member) []string {
 	return nil
 }
 
-// connected reports whether f+1 replicas have a link from a gateway, or have had one from a mirror.
+// connected reports whether f+1 replicas have a connection from a gateway, or have had one from a mirror.
 func connected(report doctor.Report, m *member) bool {
 	return report.Vouch(func(r *doctor.Replica) bool {
 		if m.role == roleGateway {

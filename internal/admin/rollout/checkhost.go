@@ -49,6 +49,7 @@ func (d *deployment) checkHost(m *member) {
 	}
 	if d.differs(m) {
 		d.checkSpace(m)
+		d.checkUnits(m)
 	}
 }
 
@@ -104,7 +105,7 @@ func (d *deployment) checkOwner(m *member) {
 	h := &m.host
 	switch other := d.foreignCluster(m); {
 	case other != "" && !d.Restore:
-		d.objectTo(m, "it belongs to another cluster, %s: check the host's name. Only if this cluster is imported to replace that one, add --restore", other)
+		d.objectTo(m, "it belongs to another cluster, %s: check the host's name. Only if this cluster was restored from a backup to replace that one, add --restore", other)
 	case h.file == nil && h.has("store") && h.key == nil:
 		d.objectTo(m, "%s has a store, but no valid /etc/bfsd/cluster.toml says whose: put that cluster's file there", m.dataDir())
 	case m.votes() && !slices.Contains(h.said["replica"], m.name):
@@ -216,7 +217,7 @@ func (d *deployment) checkSpace(m *member) {
 	if d.needsGenesis(m) {
 		genesis = d.genesis
 		if genesis == 0 {
-			d.objectTo(m, "it needs the imported files, but %s is missing: repeat bfsd import, or first start the other replicas", d.genesisPath())
+			d.objectTo(m, "it needs the restored files, but %s is missing: repeat bfsd backup restore, or first start the other replicas", d.genesisPath())
 		}
 	}
 	if m.host.has("read-only") {
@@ -239,7 +240,7 @@ func (d *deployment) checkSpace(m *member) {
 			return
 		}
 		if inodes > 0 && freeInodes < inodesSpare {
-			d.objectTo(m, "the disk of %s has %d inodes left: remove some files", path, freeInodes)
+			d.objectTo(m, "the disk of %s has %s left: remove some files", path, terminal.Count(freeInodes, "inode"))
 			return
 		}
 	}

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"regexp"
@@ -15,14 +17,17 @@ import (
 	"bfsd/replica/wire"
 )
 
-// A history is an installation and some changes. At any call a run may be killed, and up to f hosts
-// may become faulty. The administrator does what the errors advise. These rules hold:
+// A history is an installation and some changes. At any call a run may be interrupted, up to f
+// hosts may become faulty, and the cluster directory may fill up or hang. The administrator does
+// what the errors advise. These rules hold:
 //
 //  1. No key loses its last copy, and no key in use is gone.
 //  2. A cluster keeps its quorum, except within --pause and --restore. A run that ends by itself
 //     leaves every sound replica running.
 //  3. A refusal has changed nothing. Success means that all the plan named is true.
 //  4. The advice leads to the wanted state, and none rests on the word of f hosts.
+//  5. A run that ends without a quorum says so, and the command that it advises restores the quorum.
+//  6. No sound host is blamed.
 //
 // BFSD_SIZE is the number of histories, and BFSD_SEED the first.
 func TestHistories(t *testing.T) {
@@ -48,7 +53,7 @@ type history struct {
 
 func (h history) change() {
 	var o Options
-	switch h.IntN(10) {
+	switch h.IntN(12) {
 	case 0:
 		h.programs = []*program{modelProgram(8, h.Int())}
 	case 1:
@@ -75,6 +80,11 @@ func (h history) change() {
 	case 9:
 		name := fmt.Sprint("replica-", h.IntN(len(h.replicas)))
 		h.dir = &modelDir{h.home.file, map[string]*modelKey{name: h.keys[name]}, []byte("{}"), name}
+	case 10, 11:
+		for _, r := range h.replicas[h.IntN(len(h.replicas)):] {
+			r.moveData()
+		}
+		h.edit([]func(*config.Cluster){editOwn, editShared}[h.IntN(2)])
 	}
 	h.underFaults(o)
 	h.dir = h.home
@@ -102,32 +112,55 @@ func (h history) colleagueDeploys() {
 // underFaults deploys while hosts fail and runs are killed, and again once the hosts are repaired.
 func (h history) underFaults(o Options) {
 	faults := []hostFault{refusesLogins, hangs, readOnly, forgesFile, forgesEpoch, deniesRunning, pretends}
-	events := map[int]func(){} // by the number of the call
+	events := map[int]func() error{} // by the number of the call
 	span := 8 * len(h.hosts)
 	for range h.IntN(3) {
-		events[h.IntN(span)] = func() { h.kill() }
+		events[h.IntN(span)] = h.interrupt(h.IntN(2) == 0)
+	}
+	if h.IntN(3) == 0 {
+		events[h.IntN(span)] = func() error {
+			h.dirFault = []dirFault{dirIsFull, dirHangs, dirIsOnBfsd}[h.IntN(3)]
+			fmt.Fprintln(&h.log, "! the directory", h.dirFault)
+			return nil
+		}
 	}
 	for _, id := range h.Perm(len(h.replicas))[:min(h.IntN(4), h.dir.file.F())] {
-		events[h.IntN(1+h.IntN(span))] = func() {
+		events[h.IntN(1+h.IntN(span))] = func() error {
+			h.unseen = true
 			h.replicas[id].fault = faults[h.IntN(len(faults))]
 			fmt.Fprintln(&h.log, "! the host of replica", id, h.replicas[id].fault)
+			return nil
 		}
 	}
 	calls := 0
 	h.onCall = func(string, string) error {
-		if event := events[calls]; event != nil {
-			event()
-		}
 		calls++
+		if event := events[calls-1]; event != nil {
+			h.events++
+			return event()
+		}
 		return nil
 	}
 	h.obey(o)
 	h.onCall = nil
+	h.dirFault = ""
 	if slices.ContainsFunc(h.replicas, func(r *modelHost) bool { return r.fault != "" }) {
 		for _, r := range h.replicas {
 			r.fault = ""
 		}
 		h.obey(o)
+	}
+}
+
+// interrupt returns Ctrl-C during a call, which may take effect all the same.
+func (w *model) interrupt(takesEffect bool) func() error {
+	return func() error {
+		fmt.Fprintln(&w.log, "! Ctrl-C; the call takes effect:", takesEffect)
+		w.kill()
+		if takesEffect {
+			return nil
+		}
+		return context.Canceled
 	}
 }
 
@@ -143,12 +176,15 @@ func (w *model) addLaptop() {
 
 func dropLaptops(c *config.Cluster) { c.Clients = c.Clients[:3] }
 
-var advicePattern = regexp.MustCompile(`--skip (\S+)|gateway remove (\d+)`)
+var advicePattern = regexp.MustCompile(`--skip (\S+)|gateway remove (\d+)|systemctl edit bfsd-replica@(\d)`)
 
 // obey deploys from a current directory, and follows the advice until a run succeeds.
 func (w *model) obey(o Options) {
-	for range 10 {
+	for range 12 {
 		err := w.deploy(o)
+		if w.advisesRestoring() {
+			err = w.restoreQuorum()
+		}
 		if err == nil {
 			return
 		}
@@ -157,16 +193,72 @@ func (w *model) obey(o Options) {
 		if strings.Contains(said, outdatedAdvice) && !lacksLaptop {
 			w.failf("rule 4: a current directory is called outdated")
 		}
+		if w.run.dirFailure != nil {
+			w.dirFault = ""
+		}
 		o.Pause = o.Pause || strings.Contains(said, "--pause")
 		o.Overwrite = o.Overwrite || strings.Contains(said, "add --overwrite")
 		for _, advice := range advicePattern.FindAllStringSubmatch(said, -1) {
-			if host := w.hosts[advice[1]]; host != nil && host.fault != "" {
+			if host := w.hosts[advice[1]]; host != nil && host.fault != "" && !slices.Contains(o.Skip, advice[1]) {
 				o.Skip = append(o.Skip, advice[1])
+			}
+			if host := w.hosts["replica-"+advice[3]]; host != nil {
+				host.dropIn = true
 			}
 			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return fmt.Sprint(id) == advice[2] })
 		}
 	}
 	w.failf("rule 4: the advice leads nowhere")
+}
+
+const restoreAdvice = "Restore it with:\n  bfsd deploy --config cluster.toml"
+
+func (w *model) advisesRestoring() bool { return strings.Contains(w.said, restoreAdvice) }
+
+// restoreQuorum types the command that the last run has advised. Only a fault that the advice could
+// not know excuses a failure. The result is an error, so that the caller repeats its own command.
+func (w *model) restoreQuorum() error {
+	_, line, _ := strings.Cut(w.said, restoreAdvice)
+	line, _, _ = strings.Cut(line, "\n")
+	var o Options
+	flags := map[string]*bool{"--pause": &o.Pause, "--restore": &o.Restore, "--overwrite": &o.Overwrite}
+	for word := range strings.FieldsSeq(strings.ReplaceAll(line, "--skip ", "--skip=")) {
+		if name, ok := strings.CutPrefix(word, "--skip="); ok {
+			o.Skip = append(o.Skip, name)
+		} else if flag := flags[word]; flag != nil {
+			*flag = true
+		} else {
+			o.Members = append(o.Members, word)
+		}
+	}
+	unknown := false
+	for name, h := range w.hosts {
+		unknown = unknown || (h.fault != "" && !slices.Contains(o.Skip, name))
+	}
+	events := w.events
+	err := w.deploy(o)
+	if !w.serves() && !unknown && w.events == events {
+		w.failf("rule 5: the advised command does not restore the quorum")
+	}
+	return errors.Join(err, errors.New("the quorum was lost"))
+}
+
+// checkOutage runs at the end of each run, also of an interrupted one.
+func (w *model) checkOutage(served bool) {
+	neverDeployed := !served && w.changes == 0 && w.run.notes.Last == ""
+	saysSo := strings.Contains(w.said, "the file system is unavailable") && strings.Contains(w.said, "estore it with:")
+	if !w.serves() && !saysSo && !w.run.DryRun && !w.unseen && !neverDeployed {
+		w.failf("rule 5: the run ends without a quorum, and does not say so")
+	}
+	if w.events == 0 { // the test has made the hosts fail in its own way
+		return
+	}
+	for _, m := range w.run.members {
+		blamed := strings.Contains(w.said, "faulty host") && m.failed && len(w.run.problems) == 0
+		if blamed && w.hosts[m.name].fault == "" {
+			w.failf("rule 6: %s is sound", m.name)
+		}
+	}
 }
 
 func (w *model) checkStep(served bool) {
@@ -191,7 +283,7 @@ func (w *model) checkStep(served bool) {
 }
 
 func (w *model) checkEnd(err error, served bool) {
-	if w.run.DryRun || isRefusal(err) {
+	if w.run.DryRun || isRefusal(err) || (w.run.dirFailure != nil && w.changes == 0) {
 		if w.changes > 0 {
 			w.failf("rule 3: it has changed something")
 		}

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,7 +30,7 @@ func TestASecondRunInOneDirectoryIsRefused(t *testing.T) {
 	kit.Must(t, err)
 	defer dir.Close()
 	kit.Must(t, unix.Flock(int(dir.Fd()), unix.LOCK_EX))
-	if _, err := Run(t.Context(), Options{Config: dir.Name() + "/cluster.toml"}); err == nil || !strings.Contains(err.Error(), "another bfsd deploy") {
+	if _, err := Run(t.Context(), Options{Config: dir.Name() + "/cluster.toml", Timeout: time.Minute}); err == nil || !strings.Contains(err.Error(), "another bfsd deploy") {
 		t.Errorf("a second run: %v", err)
 	}
 }

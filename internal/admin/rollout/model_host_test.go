@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"cmp"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -51,6 +52,9 @@ type modelHost struct {
 	stamp          string
 	enabled, store bool
 
+	// Its data is on another disk, which the edited unit or a drop-in names.
+	moved, editedUnit, dropIn bool
+
 	fetching bool // its replica does not catch up
 	fault    hostFault
 	amend    func(*facts) // adds what the model lacks; may be nil
@@ -85,6 +89,15 @@ func (h *modelHost) look(m *member) facts {
 			f.set("replica", m.name)
 		}
 	}
+	if h.editedUnit {
+		f.set("unit-of-"+m.name, base64.StdEncoding.EncodeToString([]byte(movedUnit())))
+	}
+	if h.dropIn {
+		f.set("drop-ins-of-"+m.name, base64.StdEncoding.EncodeToString([]byte(movedDropIn)))
+	}
+	if h.moved && h.store {
+		f.set("moved", "/big/"+m.name)
+	}
 	if h.key != nil {
 		f.key = &h.key.keyHeader
 		f.set("key", digest(h.key.text))
@@ -96,6 +109,18 @@ func (h *modelHost) look(m *member) facts {
 		h.amend(&f)
 	}
 	return f
+}
+
+const movedDropIn = "[Service]\nExecStart=\nExecStart=/usr/local/bin/bfsd replica --dir /big/replica-%i\n"
+
+func movedUnit() string {
+	return strings.ReplaceAll(string(embedded()[unitFiles[roleReplica]]), "--dir /var/lib/bfsd/", "--dir /big/")
+}
+
+// moveData moves a replica's data, and names the new place in the unit itself.
+func (h *modelHost) moveData() {
+	h.moved = true
+	h.editedUnit = true
 }
 
 func (f *facts) set(name string, values ...string) { f.said[name] = values }
@@ -134,6 +159,10 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 		h.keysAside = append(h.keysAside, h.key)
 	case name == "start":
 		h.install(m, args[0])
+		if h.process == nil {
+			h.stamp = ""
+			return "", errors.New("it would begin empty")
+		}
 	case name == "drop_genesis":
 		h.genesis = false
 	default:
@@ -145,13 +174,19 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 func (h *modelHost) install(m *member, stamp string) {
 	h.modelFiles = modelFiles{h.stage.file, cmp.Or(h.stage.program, h.program), cmp.Or(h.stage.key, h.key), h.genesis || h.stage.genesis}
 	h.stage = nil
+	h.editedUnit = false
 	h.stamp = stamp
 	h.enabled = true
 	h.store = m.role != roleGateway
 	h.boot()
 }
 
-func (h *modelHost) boot() { h.process = new(h.modelFiles) }
+func (h *modelHost) boot() {
+	h.process = nil
+	if !h.moved || h.editedUnit || h.dropIn {
+		h.process = new(h.modelFiles)
+	}
+}
 
 // modelProgram returns a script that answers like release 0.minor, as far as the scripts ask.
 func modelProgram(minor, build int) *program {

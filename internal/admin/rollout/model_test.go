@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +29,14 @@ type modelDir struct {
 	onto  string // the member whose /etc/bfsd it is, or ""
 }
 
+type dirFault string
+
+const (
+	dirIsFull   dirFault = "is full"
+	dirHangs    dirFault = "hangs"
+	dirIsOnBfsd dirFault = "is on bfsd, by a mount that does not look like NFS"
+)
+
 // model is a world in memory. It checks the rules of history_test.go at each call.
 type model struct {
 	t        *testing.T
@@ -43,11 +52,16 @@ type model struct {
 	clients observe.ClientStatus
 	level   uint32
 
-	run     *deployment
-	kill    context.CancelFunc
-	killed  func() error
-	changes int // calls of this run that may change anything
-	log     strings.Builder
+	run      *deployment
+	kill     context.CancelFunc
+	killed   func() error
+	dirFault dirFault
+	ended    chan struct{} // closed at the end of the run
+	unseen   bool          // a host has become faulty since the run's latest survey
+	events   int           // of the history so far: interruptions and faults
+	said     string        // the output and the error of the last run
+	changes  int           // calls of this run that may change anything
+	log      strings.Builder
 
 	prepare func(*deployment)               // before each run; may be nil
 	onCall  func(call, member string) error // before each call; may be nil
@@ -123,7 +137,7 @@ func (w *model) load(o Options) *deployment {
 	if o.Confirm == nil {
 		o.Confirm = func(string) error { return nil }
 	}
-	d := &deployment{Options: o, world: w, text: w.dir.file.text, file: w.dir.file.Cluster, modified: time.Now(), genesis: 1, programs: w.programs}
+	d := &deployment{Options: o, world: w, text: w.dir.file.text, file: w.dir.file.Cluster, modified: time.Now(), genesis: 1, ownName: "bfsd", programs: w.programs}
 	kit.Must(w.t, json.Unmarshal(w.dir.notes, &d.notes))
 	var err error
 	d.members, err = d.choose(d.allMembers(nil))
@@ -148,14 +162,19 @@ func (w *model) deploy(o Options) error {
 	defer kill()
 	w.kill = kill
 	w.killed = ctx.Err
+	defer func() { w.killed = nil }()
 	w.changes = 0
+	w.ended = make(chan struct{})
+	defer close(w.ended)
 	served := w.serves()
+	start := w.log.Len()
 	err := w.load(o).run(ctx)
 	fmt.Fprintln(&w.log, "result:", err)
-	if ctx.Err() != nil {
-		return ctx.Err()
+	w.said = w.log.String()[start:]
+	w.checkOutage(served)
+	if ctx.Err() == nil {
+		w.checkEnd(err, served)
 	}
-	w.checkEnd(err, served)
 	return err
 }
 
@@ -169,6 +188,11 @@ func (w *model) call(name, member string, change func() error) error {
 			return err
 		}
 	}
+	if member == "" && w.dirFault != "" {
+		if err := w.touchDir(); err != nil {
+			return err
+		}
+	}
 	if h := w.hosts[member]; h != nil && (h.fault == refusesLogins || h.fault == hangs) {
 		return errors.New("no connection")
 	}
@@ -178,6 +202,17 @@ func (w *model) call(name, member string, change func() error) error {
 	w.changes++
 	defer w.checkStep(w.serves())
 	return change()
+}
+
+func (w *model) touchDir() error {
+	switch {
+	case w.dirFault == dirIsFull:
+		return syscall.ENOSPC
+	case w.dirFault == dirHangs || !w.serves():
+		<-w.ended
+		return syscall.EIO
+	}
+	return nil
 }
 
 func (w *model) look(m *member) error {
@@ -216,10 +251,10 @@ func (w *model) dropSecrets(m *member) error {
 	})
 }
 
-func (w *model) saveNotes() error {
-	return w.call("save", "", func() (err error) {
-		w.dir.notes, err = json.Marshal(w.run.notes)
-		return err
+func (w *model) writeNotes(data []byte) error {
+	return w.call("save", "", func() error {
+		w.dir.notes = data
+		return nil
 	})
 }
 
@@ -267,7 +302,9 @@ func (p *modelFiles) supported() uint32 {
 
 func (w *model) survey() doctor.Report {
 	w.execute()
-	ours := func(h *modelHost) bool { return h.answers() && h.process.file.ID == w.dir.file.ID }
+	interrupted := w.killed != nil && w.killed() != nil
+	w.unseen = w.unseen && interrupted
+	ours := func(h *modelHost) bool { return !interrupted && h.answers() && h.process.file.ID == w.dir.file.ID }
 	common := observe.Status{Active: true, Committed: 1, Clients: &w.clients}
 	if ours(w.hosts["desk"]) {
 		common.Gateways = []observe.Gateway{{ID: 100}}

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"bfsd/internal/cluster/verdict"
 )
@@ -13,6 +14,7 @@ type action string
 const (
 	askToEnd     action = "asking to end a cluster"
 	askToRaise   action = "asking to raise the feature level"
+	askAboutNFS  action = "asking whether NFS mounts are of this cluster"
 	copyFiles    action = "copying"
 	checkRelease action = "asking the program for its release"
 	setAside     action = "setting the old cluster aside"
@@ -42,6 +44,9 @@ func (d *deployment) next() step {
 	if ending := awaiting(voters, setAside); len(ending) > 0 && !d.agreed[askToEnd] {
 		return step{action: askToEnd, text: fmt.Sprintf("This ends cluster %s. Its stores stay on their disks, as store.old-N.", d.foreignCluster(ending[0]))}
 	}
+	if question := d.nfsQuestion(voters); question != "" {
+		return step{action: askAboutNFS, text: question}
+	}
 	if copying := awaiting(sound, copyFiles, checkRelease); len(copying) > 0 {
 		return d.advance(copying[0])
 	}
@@ -69,6 +74,18 @@ func (d *deployment) next() step {
 		return d.advance(queue[0])
 	}
 	return step{}
+}
+
+// nfsQuestion is "" unless an outage may keep this run from starting the replicas again.
+func (d *deployment) nfsQuestion(voters []*member) string {
+	if !d.mayStopService() || d.agreed[askAboutNFS] || d.announced {
+		return ""
+	}
+	needed := d.neededOnNFS()
+	if len(needed) == 0 || !slices.ContainsFunc(awaiting(voters, install), (*member).runs) {
+		return ""
+	}
+	return fmt.Sprintf("This run needs files on NFS: %s. If they are on bfsd, it hangs once the replicas have stopped, and cannot start them again.", strings.Join(needed, ", "))
 }
 
 // nextAfterFailure starts the replicas that are down. It restarts none: the new files may be the cause.

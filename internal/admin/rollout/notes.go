@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -53,10 +54,12 @@ func (n *notes) of(member string) *note {
 	return n.Members[member]
 }
 
-func (d *machines) saveNotes() error {
-	data, err := json.MarshalIndent(d.notes, "", "  ")
-	if err != nil {
-		return err
-	}
-	return atomicfile.Replace(notesPath(d.dir), append(data, '\n'), 0o644)
+func (d *deployment) saveNotes(ctx context.Context) {
+	d.notesChanged = false
+	data, _ := json.MarshalIndent(d.notes, "", "  ") // it has only strings
+	d.writeDir(ctx, "saving deploy.json", func() error { return d.world.writeNotes(append(data, '\n')) })
+}
+
+func (d *machines) writeNotes(data []byte) error {
+	return atomicfile.Replace(notesPath(d.dir), data, 0o644)
 }

@@ -3,6 +3,7 @@ package rollout
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"io"
 	"io/fs"
 	"maps"
@@ -86,9 +87,17 @@ const unpack = `umask 077; rm -rf "$1" && mkdir -p "$1" && tar -xmf - -C "$1" &&
 // send copies a member's files to its host, where they wait for the step start.
 func (d *machines) send(m *member) error {
 	archive, writer := io.Pipe()
-	defer archive.Close()
-	go func() { writer.CloseWithError(d.pack(m, tar.NewWriter(writer))) }()
+	packed := make(chan error, 1)
+	go func() {
+		err := d.pack(m, tar.NewWriter(writer))
+		packed <- err
+		writer.CloseWithError(err)
+	}()
 	_, err := ssh(d.ctx, m.login, d.Timeout+stepSlack, archive, "sh", "-c", unpack, "sh", "/root/.bfsd-deploy/"+m.installedAs())
+	archive.Close()
+	if packErr := <-packed; errors.As(packErr, new(localError)) {
+		return packErr
+	}
 	return err
 }
 
@@ -97,7 +106,7 @@ func (d *deployment) sendsProgram(m *member) bool {
 	return m.program != nil && (m.program.digest != m.host.get("program") || d.foreignCluster(m) != "")
 }
 
-func (d *deployment) pack(m *member, w *tar.Writer) error {
+func (d *machines) pack(m *member, w *tar.Writer) error {
 	files := shipped(m)
 	files["cluster.toml"] = d.text
 	if d.sendsProgram(m) {
@@ -116,7 +125,7 @@ func (d *deployment) pack(m *member, w *tar.Writer) error {
 		}
 	}
 	if d.needsGenesis(m) {
-		if err := addFile(w, d.genesisPath()); err != nil {
+		if err := d.addFile(w, d.genesisPath()); err != nil {
 			return err
 		}
 	}
@@ -126,17 +135,21 @@ func (d *deployment) pack(m *member, w *tar.Writer) error {
 	return w.Close()
 }
 
-func addFile(w *tar.Writer, path string) error {
-	f, err := os.Open(path)
+func (d *machines) addFile(w *tar.Writer, path string) error {
+	var f *os.File
+	var info fs.FileInfo
+	err := AccessFiles(d.ctx, path, d.Timeout, func() (err error) {
+		if info, err = os.Stat(path); err != nil {
+			return err
+		}
+		f, err = os.Open(path)
+		return err
+	})
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return add(w, info.Name(), info.Size(), f)
+	return add(w, info.Name(), info.Size(), localFile{d, f})
 }
 
 func add(w *tar.Writer, name string, size int64, content io.Reader) error {

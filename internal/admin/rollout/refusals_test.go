@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"encoding/base64"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -136,14 +137,24 @@ var refusals = map[string]struct {
 	"clock":   {"its clock differs", Options{}, hostSays("clock", "1")},
 	"address": {"is no address", Options{}, stoppedHostSays("addresses", "192.0.2.1", "resolved", "192.0.2.2")},
 	"port":    {"port 12050 is taken", Options{}, stoppedHostSays("port", "2F12")},
-	"no-genesis": {"needs the imported files", Options{Restore: true}, func(w *model) {
+	"no-genesis": {"needs the restored files", Options{Restore: true}, func(w *model) {
 		w.importBackup()
 		w.prepare = func(d *deployment) { d.genesis = 0 }
+	}},
+	"edited-unit": {"systemctl edit bfsd-replica@0", Options{}, func(w *model) { w.replicas[0].moveData() }},
+	"neighbours-unit": {"systemctl edit bfsd-replica@0", only("desk"), func(w *model) {
+		w.says("desk", "replica", "replica-0", "unit-of-replica-0", base64.StdEncoding.EncodeToString([]byte(movedUnit())))
+	}},
+	"moved-data":     {"its data is in /big/replica-0", Options{}, func(w *model) { w.replicas[0].moved = true }},
+	"pause-from-nfs": {"move it to a local disk", Options{Pause: true}, preparing(func(d *deployment) { d.dirOnNFS = true })},
+	"restore-from-nfs": {"move it to a local disk", Options{Restore: true}, func(w *model) {
+		w.importBackup()
+		w.prepare = func(d *deployment) { d.dirOnNFS = true }
 	}},
 	"read-only": {"is read-only", Options{}, hostHas(readOnly)},
 	"no-stat":   {"does not tell the free space", Options{}, hostSays("/root", "")},
 	"space":     {"free some space", Options{}, hostSays("/root", "1 4096 1 0 0")},
-	"inodes":    {"inodes left", Options{}, hostSays("/root", "1 4096 99999 100 1")},
+	"inodes":    {"1 inode left", Options{}, hostSays("/root", "1 4096 99999 100 1")},
 }
 
 func TestRefusals(t *testing.T) {

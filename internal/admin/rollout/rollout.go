@@ -2,7 +2,7 @@
 // the system's ssh and deploy/install. It first looks at all hosts, and changes nothing unless all
 // checks pass. It keeps no record of its progress, so an interrupted run is like any other state.
 //
-// Whether a replica may stop, and whether a member works, is decided by the replicas' verdict and
+// Whether a replica may stop, and whether a member works, is decided by the cluster's health and
 // never by a host's own word. Start reading at run, then at next.go.
 package rollout
 
@@ -38,6 +38,7 @@ type Options struct {
 	Pause     bool
 	Restore   bool
 	Overwrite bool
+	Yes       bool // only for advice: Confirm asks
 	Timeout   time.Duration
 
 	Out     io.Writer
@@ -57,11 +58,21 @@ type deployment struct {
 	notes    notes
 	programs []*program
 	members  []*member
+	staying  []string // while a change of replicas is planned, the replicas that it keeps
+
+	ownName    string   // of this program, for advice
+	dirOnNFS   bool     // known only if the run may stop the file system
+	toolsOnNFS []string // likewise
 
 	report   doctor.Report   // the latest
 	problems []string        // of the checks
 	failure  error           // of the steps so far
 	agreed   map[action]bool // questions that the user has answered
+
+	announced    bool    // a step that may stop the file system has begun
+	disturbed    *member // the replica that a step may have stopped since the latest report; else nil
+	notesChanged bool    // since they were saved
+	dirFailure   error   // of the first write to the cluster directory that failed
 }
 
 // world is what a run asks and changes: machines, or the tests' model of them.
@@ -71,7 +82,7 @@ type world interface {
 	send(m *member) error
 	step(m *member, name string, args ...string) (string, error)
 	dropSecrets(m *member) error
-	saveNotes() error
+	writeNotes(data []byte) error
 }
 
 // machines is the real world.
@@ -85,26 +96,48 @@ type machines struct {
 func Run(ctx context.Context, o Options) (whole bool, err error) {
 	d := &machines{deployment: &deployment{Options: o, dir: filepath.Dir(o.Config)}, ctx: ctx}
 	d.world = d
-	lock, err := os.Open(d.dir)
+	var lock *os.File
+	err = AccessFiles(ctx, "the cluster directory", o.Timeout, func() (err error) {
+		lock, err = lockDir(d.dir)
+		return err
+	})
 	if err != nil {
 		return false, err
 	}
 	defer lock.Close()
-	if errors.Is(unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
-		return false, fmt.Errorf("another bfsd deploy uses %s: wait until it ends", d.dir)
-	}
 	if err := d.load(); err != nil {
 		return false, err
 	}
 	return len(d.voters()) == d.file.N(), d.run(ctx)
 }
 
+// lockDir keeps other runs out of a directory, until the result is closed.
+func lockDir(dir string) (*os.File, error) {
+	lock, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if errors.Is(unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
+		lock.Close()
+		return nil, fmt.Errorf("another bfsd deploy uses %s: wait until it ends", dir)
+	}
+	return lock, nil
+}
+
 func (d *deployment) run(ctx context.Context) error {
+	err := d.checkAndApply(ctx)
+	if d.DryRun && err == nil {
+		return nil
+	}
+	return d.explain(ctx, err)
+}
+
+func (d *deployment) checkAndApply(ctx context.Context) error {
 	if err := d.check(ctx); err != nil {
 		return err
 	}
 	if len(d.problems) > 0 {
-		return errors.New("nothing was changed, because of these problems:\n  " + strings.Join(d.problems, "\n  ") + d.skipAdvice())
+		return errors.New("nothing was changed, because of these problems:\n  " + strings.Join(d.problems, "\n  "))
 	}
 	for _, m := range d.members {
 		m.todo = d.plan(m)
@@ -115,39 +148,53 @@ func (d *deployment) run(ctx context.Context) error {
 	if d.DryRun {
 		return nil
 	}
-	if err := d.world.saveNotes(); err != nil {
-		return err
+	d.saveNotes(ctx)
+	if d.dirFailure != nil && d.outage() == "" { // a full disk must not prolong an outage
+		return d.dirFailure
 	}
 	d.agreed = map[action]bool{}
 	err := d.apply(ctx)
-	if err == nil {
-		return nil
+	if d.notesChanged {
+		d.saveNotes(ctx)
 	}
-	if ctx.Err() == nil && d.report.Answering() < d.file.Quorum() {
-		err = fmt.Errorf("%w\nOnly %d of %d replicas answer: the file system stands still", err, d.report.Answering(), d.file.N())
-	}
-	return fmt.Errorf("%w\nThe next bfsd deploy goes on from here%s", err, d.skipAdvice())
+	return errors.Join(err, d.dirFailure)
 }
 
-// skipAdvice names the members whose hosts have failed, if the cluster can do without them.
-func (d *deployment) skipAdvice() string {
-	failed := those(d.members, func(m *member) bool { return m.failed })
-	if len(failed) == 0 || len(failed) == len(d.members) || len(those(failed, (*member).votes)) > d.file.F() {
-		return ""
-	}
-	advice := []string{"\nTo go on without a faulty host, add:"}
-	for _, m := range failed {
-		advice = append(advice, terminal.Quote(m.name))
-	}
-	return strings.Join(advice, " --skip ")
-}
+// surveyTime is the longest that the first report takes: the replicas, their chain, and again.
+const surveyTime = 5 * answerTimeout
 
-// load reads the directory, and gets the first report.
+// load reads this machine's files, and gets the first report.
 func (d *machines) load() error {
-	observer, err := doctor.Observe(d.Config)
+	var observer *doctor.Observer
+	err := AccessFiles(d.ctx, "the cluster directory", d.Timeout, func() (err error) {
+		if observer, err = doctor.Observe(d.Config); err != nil {
+			return err
+		}
+		return d.readDir()
+	})
 	if err != nil {
 		return err
 	}
+	if err := AccessFiles(d.ctx, "a program's file", d.Timeout, d.readPrograms); err != nil {
+		return err
+	}
+	return AccessFiles(d.ctx, "the cluster directory", d.Timeout+surveyTime, func() error {
+		d.cluster, d.report = observer.Survey(d.ctx, answerTimeout) // it stores a later epoch
+		return d.ctx.Err()
+	})
+}
+
+func (d *machines) readPrograms() (err error) {
+	d.ownName = terminal.OwnName()
+	if d.mayStopService() {
+		d.toolsOnNFS = toolsOnNFS()
+	}
+	d.programs, err = loadPrograms(d.ctx, d.Programs)
+	return err
+}
+
+func (d *machines) readDir() (err error) {
+	d.dirOnNFS = d.mayStopService() && (isOnNFS(d.dir) || isOnNFS(d.Config))
 	if d.text, err = os.ReadFile(d.Config); err != nil {
 		return err
 	}
@@ -177,9 +224,7 @@ func (d *machines) load() error {
 			return fmt.Errorf("reading the keys of %s: %w", m.name, err)
 		}
 	}
-	d.cluster, d.report = observer.Survey(d.ctx, answerTimeout)
-	d.programs, err = loadPrograms(d.ctx, d.Programs)
-	return err
+	return nil
 }
 
 // check asks one host after the other, because ssh may ask the user about each.
@@ -193,11 +238,13 @@ func (d *deployment) check(ctx context.Context) error {
 		d.sayf(m, "checking")
 		d.checkHost(m)
 		if err := ctx.Err(); err != nil {
+			d.problems = nil // the interruption may have caused them
 			return err
 		}
 	}
 	d.checkFiles()
 	d.checkRestarts()
+	d.checkDirectory()
 	return nil
 }
 

@@ -130,7 +130,7 @@ func (f *fleet) outdated() {
 func (f *fleet) otherCluster() {
 	f.succeeds("bfsd init --dir ../other --hosts " + strings.Join(f.replicas, ","))
 	f.refuses("cd ../other && bfsd deploy replica-0", "belongs to another cluster")
-	f.refuses("cd ../other && bfsd deploy replica-0 --restore --yes", "that bfsd import has made")
+	f.refuses("cd ../other && bfsd deploy replica-0 --restore --yes", "that bfsd backup restore has made")
 }
 
 func (f *fleet) edit() {

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package rollout
+
+import "golang.org/x/sys/unix"
+
+// isOnNFS is false for a path that does not exist.
+func isOnNFS(path string) bool {
+	var stat unix.Statfs_t
+	return unix.Statfs(path, &stat) == nil && unix.ByteSliceToString(stat.Fstypename[:]) == "nfs"
+}
