@@ -210,7 +210,7 @@ func TestDoctorFindings(t *testing.T) {
 			for _, i := range []int{0, 2, 3} {
 				p.statuses[i].Suspicions = []observe.Suspicion{{Replica: 1, What: "slow_primary", Count: 1}}
 			}
-		}, Warning, "replica 1", "slow_primary (1 times)"},
+		}, Warning, "replica 1", "slow_primary (1 time)"},
 		{"it runs elsewhere", func(p *patient) {
 			p.x.ID, p.x.idle, p.statuses[0].PID = new(uint32), true, 7
 		}, Wrong, "key", "replica 0 runs already, on another machine"},

@@ -76,7 +76,7 @@ func (x *examination) quorum(all Report) {
 	}
 }
 
-const starvedAdvice = "A replica stays behind if its network connection, its disk or its CPU is too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
+const starvedAdvice = "A replica stays behind if its network connection is too narrow, or its disk or CPU too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
 
 // standing reports why a running replica does not count. accused covers the suspected ones.
 func (x *examination) standing(s *Report, r *Replica) {

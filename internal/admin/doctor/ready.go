@@ -45,7 +45,7 @@ func (s Report) Unready(wanted []uint32, goal uint64) (missing []string) {
 
 // CaughtUp is verdict.Replica.CaughtUp, with the reason if the replica has not answered.
 func (r *Replica) CaughtUp(v verdict.Replica, goal uint64) error {
-	if v.Is(verdict.Down) && r.failure != unnamed { // the other reasons include the error
+	if v.Is(verdict.Down) && r.failure != unnamed && r.failure != silent { // the other reasons say all
 		return fmt.Errorf("replica %d %s: %s", r.ID, v.Why, r.Error)
 	}
 	return v.CaughtUp(&r.Status, goal)

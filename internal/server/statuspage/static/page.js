@@ -62,7 +62,7 @@ function showFindings(picture) {
     el(li, "span", { class: "severity" }, f.severity);
     const [title, ...details] = f.what.split("\n");
     el(li, "strong", {}, `${f.about}: ${title}`);
-    for (const line of details) el(li, "p", {}, line.replace(/(?<=suspects replica \d+: )\w+/, plain).replace("(1 times", "(once"));
+    for (const line of details) el(li, "p", {}, line.replace(/(?<=suspects replica \d+: )\w+/, plain).replace("(1 time", "(once"));
     el(li, "p", {}, f.advice);
   }
   if (!findings.length && picture.health === "good") el(ul, "li", { class: "ok" }, "Nothing needs attention.");
