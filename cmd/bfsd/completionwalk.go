@@ -11,7 +11,7 @@ import (
 // localPaths has the placeholders of flags, and the names of arguments, that stand for a path on this
 // machine. A PATH is one in the cluster.
 var localPaths = map[string]string{
-	"FILE": offerFiles, "ARCHIVE": offerFiles, "BACKUP": offerFiles, "COPY": offerFiles,
+	"FILE": offerFiles, "ARCHIVE": offerFiles, "COPY": offerFiles,
 	"DIR": offerDirectories, "SOURCE": offerDirectories,
 }
 

@@ -64,6 +64,7 @@ func TestNoBlockOfTheManualEditsByHandOrGoesOnAfterAnError(t *testing.T) {
 func TestTheManualLeavesTheHostsToDeploy(t *testing.T) {
 	paths, err := filepath.Glob(repoDir + "docs/*.md")
 	kit.Must(t, err)
+	paths = slices.DeleteFunc(paths, func(path string) bool { return filepath.Base(path) == "commands.md" }) // the help has no procedures
 	var manual strings.Builder
 	for _, page := range append(paths, repoDir+"README.md") {
 		manual.WriteString(kit.Read(t, page))
