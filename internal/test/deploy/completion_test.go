@@ -107,7 +107,7 @@ func (s *terminalShell) checkLine(typed, want string) {
 	s.press(typed + toStartOfLine + `printf '%s|' BEGIN ` + "\x05" + " END\r")
 	got := s.await(`(?s)BEGIN\|[^|]*bfsd\|(.*?)\|END\|.*prompt> `)[1]
 	// zsh removes the slash after a directory when a space follows.
-	if got = strings.TrimSuffix(got, "/"); got != want {
+	if strings.TrimSuffix(got, "/") != want {
 		s.t.Errorf("%q is completed to %q, want %q", typed, got, want)
 	}
 }
