@@ -32,7 +32,7 @@ bfsd backup restore makes a new cluster from the archive. GNU tar, unlike that o
 
   tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files
 
-No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Whoever has that key, or the archive, can read every file: keep both like a root password.
+No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Anybody with that key, or the archive, can read every file: keep both like a root password.
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
 

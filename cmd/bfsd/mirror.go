@@ -36,7 +36,7 @@ Without the cluster, bfsd backup restore DIR makes a new one, bfsd backup create
 
 A mirror refuses a cluster that was rolled back to before the last run, as after all disks were restored, and goes on refusing it.
 
-The command needs a backup key, which bfsd backup add-key makes. Whoever has that key, or DIR, can read every file.
+The command needs a backup key, which bfsd backup add-key makes. Anybody with that key, or DIR, can read every file.
 
 Exit code 0: up to date; 4: the cluster does not answer; 1: anything else.`
 }
