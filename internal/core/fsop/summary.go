@@ -9,7 +9,7 @@ import (
 type Summary struct {
 	Kind    Kind
 	Machine []byte // part of the encoding; at most MachineMax bytes
-	Bytes   int    // that a Write carries, or a Read asks for
+	Bytes   int    // that a Write or SetXattr carries, or a Read asks for
 }
 
 // Summarise reads an encoded operation, which may have an arrival, without allocating. It returns
@@ -33,6 +33,13 @@ func Summarise(op []byte) Summary {
 	if c.Err() != nil || len(s.Machine) > MachineMax {
 		return Summary{}
 	}
+	if s.Kind == KindSetXattr {
+		c.FixArray(4)
+		c.handle()
+		c.skipNumbers(1) // how
+		c.Raw()          // the name
+		s.Bytes = len(c.data())
+	}
 	if s.Kind != KindRead && s.Kind != KindWrite {
 		return s
 	}
@@ -45,6 +52,34 @@ func Summarise(op []byte) Summary {
 		s.Bytes = len(c.data())
 	}
 	return s
+}
+
+// CopiedBytes returns the data that a CopyRange has written, by its encoded result, and allocates
+// nothing. The result's count includes holes, so it is capped at what one call can copy, and at
+// what the file has stored.
+func CopiedBytes(result []byte) int {
+	if hasAnswer(result) {
+		result = result[answerLen:]
+	}
+	c := newCursor(result)
+	c.FixArray(3)
+	c.skipNumbers(1) // the status
+	c.FixArray(2)
+	if !c.SkipNil() {
+		c.FixArray(3)
+		c.Uint64() // the size, mtime and ctime before
+		c.Int64()
+		c.Int64()
+	}
+	var after Attr
+	if !c.SkipNil() {
+		c.attrInto(&after)
+	}
+	count := c.Uint64()
+	if c.Err() != nil {
+		return 0
+	}
+	return int(min(count, after.Used, CopyMax))
 }
 
 // ChangesLocks reports whether the operation takes, renews or frees locks.

@@ -1,6 +1,7 @@
 package activity
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 	"bfsd/replica/wire"
 )
@@ -46,6 +48,30 @@ func TestEachWriteOfABundleCounts(t *testing.T) {
 	}
 }
 
+// copied returns the result of a copy into a file that then stores so many bytes.
+func copied(count, used uint64) []byte {
+	wcc := fsop.Wcc{Before: &fsop.PreAttr{Mtime: -1}, After: &fsop.Attr{Used: used}}
+	return fsop.EncodeResult(&fsop.RangeResult{Wcc: wcc, Count: count})
+}
+
+func TestAGatewaysCopyCountsAsWritten(t *testing.T) {
+	fs := fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsop.RulesNewest})
+	do := func(args fsop.Args) fsop.Result { return fs.Apply(&fsop.Op{Args: args}, 1) }
+	root := do(&fsop.Resolve{}).(*fsop.LookupResult).Object
+	from := do(&fsop.Create{Dir: root, Name: "from"}).(*fsop.CreateResult).Object
+	to := do(&fsop.Create{Dir: root, Name: "to"}).(*fsop.CreateResult).Object
+	do(&fsop.Write{Object: from, Data: bytes.Repeat([]byte{1}, 3000)})
+	op := fsop.AppendOp(fsop.AppendArrival(nil, new(fsop.Arrival)), &fsop.Op{Machine: "m", Args: &fsop.CopyRange{From: from, To: to}})
+	table, result := NewTable(), fs.ExecuteFrom(7, op, 2)
+	table.Count(7, op, result)
+	if got := table.Totals(byNumber)[Caller{"7", "m"}]; got != (Counts{Changes: 1, WrittenBytes: 3000}) {
+		t.Errorf("it counts as %v", got)
+	}
+	if allocated := testing.AllocsPerRun(10, func() { table.Count(7, op, result) }); allocated > 0 {
+		t.Errorf("counting allocates %v objects", allocated)
+	}
+}
+
 func TestCallsCountByKindInEveryEncoding(t *testing.T) {
 	for _, c := range []struct {
 		args   fsop.Args
@@ -54,6 +80,14 @@ func TestCallsCountByKindInEveryEncoding(t *testing.T) {
 	}{
 		{&fsop.Write{Offset: 1 << 40, Data: make([]byte, 300)}, nil, Counts{Changes: 1, WrittenBytes: 300}},
 		{&fsop.Create{Name: "n", Set: fsop.SetAttrs{Umask: 0o22}}, nil, Counts{Changes: 1}},
+		{&fsop.CopyRange{}, copied(3000, 4096), Counts{Changes: 1, WrittenBytes: 3000}},
+		{&fsop.CopyRange{}, copied(1<<40, 1<<30), Counts{Changes: 1, WrittenBytes: fsop.CopyMax}}, // mostly holes
+		{&fsop.CopyRange{}, copied(1<<40, 0), Counts{Changes: 1}},
+		{&fsop.CopyRange{Length: 3000}, fsop.EncodeResult(fsop.NewResult(fsop.KindCopyRange, fsop.EACCES)), Counts{Changes: 1}},
+		{&fsop.CopyRange{Length: 3000}, copied(3000, 4096)[:20], Counts{Changes: 1}},
+		{&fsop.Allocate{Length: 3000}, copied(3000, 4096), Counts{Changes: 1}},
+		{&fsop.SetXattr{Name: "user.a", Value: make([]byte, 300)}, nil, Counts{Changes: 1, WrittenBytes: 300}},
+		{&fsop.GetXattr{Name: "user.a"}, make([]byte, 100), Counts{Reads: 1, ReadBytes: 100}},
 		{&fsop.Unlock{}, nil, Counts{Locks: 1}},
 		{&fsop.Fill{}, make([]byte, 100), Counts{Reads: 1}},
 		{&fsop.Read{Count: 1 << 16}, nil, Counts{Reads: 1, ReadBytes: 1 << 16}},

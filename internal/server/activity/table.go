@@ -74,6 +74,10 @@ func (t *Table) count(client wire.ClientID, s fsop.Summary, result []byte) {
 	switch {
 	case s.ChangesLocks():
 		call.Locks = 1
+	case s.Kind == fsop.KindCopyRange: // also a clone
+		call = Counts{Changes: 1, WrittenBytes: float64(fsop.CopiedBytes(result))}
+	case s.Kind == fsop.KindGetXattr:
+		call = Counts{Reads: 1, ReadBytes: float64(len(result))}
 	case !s.Kind.ReadOnly():
 		call = Counts{Changes: 1, WrittenBytes: float64(s.Bytes)}
 	case result == nil:
