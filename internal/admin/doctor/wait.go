@@ -20,11 +20,17 @@ const (
 // group was at the start. It calls waiting once, unless the first look suffices. It returns
 // the reasons, if any, for which no replica may be stopped even then.
 func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Duration, waiting func(missing string)) (noSpare []string, err error) {
-	over, poll := time.After(timeout), time.Tick(waitPoll)
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	looking := limited // a hung replica must not delay the end
+	if timeout <= 0 {  // asks for one look
+		looking = ctx
+	}
+	poll := time.Tick(waitPoll)
 	var goal *uint64
-	said := false
+	var why string
 	for {
-		cluster, report := o.look(ctx, answerTimeout, func(c *config.Cluster) Report { return Ask(ctx, c, answerTimeout) })
+		cluster, report := o.look(looking, answerTimeout, func(c *config.Cluster) Report { return Ask(looking, c, answerTimeout) })
 		ids, err := report.selected(wanted)
 		if err != nil {
 			return nil, err
@@ -45,19 +51,23 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 			}
 			return noSpare, nil
 		}
-		if !said {
+		if why == "" {
 			waiting(strings.Join(missing, "; "))
-			said = true
 		}
-		select {
-		case <-poll:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-over:
-			why := strings.Join(missing, "; ")
+		if why == "" || limited.Err() == nil { // a look that was cut short may blame sound replicas
+			why = strings.Join(missing, "; ")
 			if advice := report.StrandedAdvice(cluster); advice != "" {
 				why += ". " + advice
 			}
+		}
+		select {
+		case <-poll:
+		case <-limited.Done():
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if limited.Err() != nil {
 			return nil, fmt.Errorf("waited %v, and %s", timeout, why)
 		}
 	}
