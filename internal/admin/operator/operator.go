@@ -57,6 +57,8 @@ type Operator struct {
 	// expectsRefusals is set once the operator replaces its own key: the replicas refuse the old one,
 	// and those that lag refuse the new one.
 	expectsRefusals *atomic.Bool
+
+	unlockKey func() // part of release
 }
 
 // group executes operations: a client.Client, or a file system in a test.
@@ -84,7 +86,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	default:
 		path = filepath.Join(clusterdir.Client(filepath.Dir(options.Config), &cluster.Clients[i]), "key")
 	}
-	release, err := clusterdir.LockKey(path, "operator's", "bfsd member, bfsd export-policy or bfsd key")
+	unlock, err := lockKey(path)
 	if err != nil {
 		return nil, err
 	}
@@ -92,10 +94,11 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	if options.Dial == nil { // the explanation probes the machine's network
 		stop = doctor.ExplainWait(ctx, cluster, options.Config, options.Tell)
 	}
-	o := &Operator{Cluster: cluster, epochs: epochs, options: options, keyFile: path, ctx: ctx, release: func() {
+	o := &Operator{Cluster: cluster, epochs: epochs, options: options, keyFile: path, ctx: ctx, unlockKey: unlock}
+	o.release = func() {
 		stop()
-		release()
-	}}
+		o.unlockKey()
+	}
 	o.spent = spent
 	o.expectsRefusals = new(atomic.Bool)
 	if err := o.dial(path); err != nil {
@@ -103,6 +106,10 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 		return nil, err
 	}
 	return o, nil
+}
+
+func lockKey(path string) (unlock func(), err error) {
+	return clusterdir.LockKey(path, "operator's", "bfsd member, bfsd export-policy or bfsd key")
 }
 
 // Close ends the connection.
@@ -127,11 +134,15 @@ func (o *Operator) connect(identity auth.Identity) (err error) {
 		return err
 	}
 	o.self = epoch.Operator{ID: wire.ClientID(identity.Principal.ID), Key: identity.Key.Public()}
-	c, err := client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.connectionLog(), Network: o.options.Dial, Epochs: o.epochs})
+	c, err := o.dialReplicas()
 	if err == nil {
 		o.client = c
 	}
 	return err
+}
+
+func (o *Operator) dialReplicas() (*client.Client, error) {
+	return client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.connectionLog(), Network: o.options.Dial, Epochs: o.epochs})
 }
 
 // sign signs an order; each kind of order has its own domain.

@@ -112,6 +112,9 @@ func InUse(dir string) bool {
 	return busy
 }
 
+// ErrKeyBusy ends the error of LockKey if another process keeps the key.
+var ErrKeyBusy = errors.New("uses this key; wait until it ends, or use another key")
+
 // LockKey locks a key for this process: if two processes use one, the replicas keep only the newer link.
 func LockKey(path, what, user string) (release func(), err error) {
 	f, err := os.Open(path)
@@ -122,8 +125,12 @@ func LockKey(path, what, user string) (release func(), err error) {
 		return nil, fmt.Errorf("opening the %s key: %w", what, err)
 	}
 	release, busy := tryLock(f)
-	if busy {
-		return nil, fmt.Errorf("locking %s: another %s uses this key; wait until it ends, or use another key", path, user)
+	if !busy {
+		return release, nil
+	}
+	release, locked := awaitKey(path)
+	if !locked {
+		return nil, fmt.Errorf("locking %s: another %s %w", path, user, ErrKeyBusy)
 	}
 	return release, nil
 }
