@@ -59,7 +59,7 @@ func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
 		{put + " --delete --force", "", exit.OK, "deleted 2 files"},
 		{"ln -s z from/link; " + put + " --exclude z", "", exit.OK, "left out 1 of"},
 		{bfsd + " log /to/link", "", exit.OK, linkAdvice},
-		{bfsd + " log --json --gateway Mover --gateway mover", "", exit.OK, `nothing for --gateway "Mover"`},
+		{bfsd + " log --json --gateway Mover --gateway mover", "", exit.OK, `nothing for --front-end "Mover"`},
 	} {
 		typeOnTerminal(t, dir, c.script, c.typed, c.code, c.want)
 	}

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize"
 
@@ -18,10 +16,10 @@ import (
 )
 
 type duCmd struct {
-	Path  string  `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"A directory, from the file system's root (default: /)."`
+	Path  string  `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"A directory, by its path in the cluster, such as /home (default: /)."`
 	Depth *uint32 `placeholder:"N" help:"List so many levels of directories below PATH (1)."`
 	By    string  `enum:"path,user" default:"path" placeholder:"WHAT" help:"Print a row for each path (default) or user."`
-	Sort  string  `enum:"bytes,files" default:"bytes" placeholder:"WHAT" help:"Begin with the most bytes (default) or files."`
+	Sort  string  `enum:"bytes,files" default:"bytes" placeholder:"WHAT" help:"Begin with the most bytes (default), or with the most files and directories."`
 	JSON  bool    `name:"json" help:"Print one JSON object instead of a table."`
 	operatorFlags
 }
@@ -60,10 +58,13 @@ func newUsageRow(dir string, uid *uint32, u fsop.Usage) usageRow {
 func (c duCmd) operate(p *process, o *operator.Operator) error { return c.show(p, o.Ask) }
 
 func (c duCmd) show(p *process, with snapshots.Ask) error {
+	if _, err := clusterPath(c.Path); err != nil { // earlier releases took a relative path
+		p.tell("WARNING: " + err.Error())
+	}
 	top := path.Clean("/" + c.Path)
 	report, err := c.measure(p, with, top)
 	if errors.Is(err, snapshots.ErrNoDirectory) {
-		return fmt.Errorf("%s: %w; for a file, give its directory. Paths begin at the file system's root, not at a mount, and bfsd du lists the first level", shownPath(top), err)
+		return fmt.Errorf("%s: %w; for a file, give its directory. Paths begin at the cluster's root, not at a mount, and bfsd du lists the first level", shownPath(top), err)
 	}
 	if err != nil {
 		return err
@@ -72,17 +73,15 @@ func (c duCmd) show(p *process, with snapshots.Ask) error {
 	if c.JSON {
 		return p.printJSON(report)
 	}
-	const line = "%10s  %10s  %17s  %s\n"
-	w := bufio.NewWriter(p.stdout)
-	fmt.Fprintf(w, line, "FILES", "LIVE", "ONLY IN SNAPSHOTS", strings.ToUpper(c.By))
+	table := terminal.NewTable(p.stdout, "files and dirs", "live", "only in snapshots", c.By)
 	for _, row := range report.Rows {
 		name := shownPath(row.Path)
 		if row.UID != nil {
 			name = countText(uint64(*row.UID))
 		}
-		fmt.Fprintf(w, line, humanize.Comma(int64(row.Files)), terminal.Size(row.Live), terminal.Size(row.Held), name)
+		table.Row(humanize.Comma(int64(row.Files)), terminal.Size(row.Live), terminal.Size(row.Held), name)
 	}
-	return w.Flush()
+	return table.Flush()
 }
 
 func (c duCmd) measure(p *process, with snapshots.Ask, top string) (r usageReport, err error) {

@@ -82,7 +82,7 @@ func TestDuChoosesSortsAndQuotesItsRows(t *testing.T) {
 	for line, want := range map[string]string{
 		"du":                              "PATH|/|/home|/odd",
 		"du --depth 0":                    "PATH|/",
-		"du home//bob/../ann/":            "PATH|/home/ann|/home/ann/build",
+		"du /home//bob/../ann/":           "PATH|/home/ann|/home/ann/build",
 		"du /home --sort files":           "PATH|/home|/home/bob|/home/ann",
 		"du /odd":                         `PATH|/odd|$'/odd/\x0a\x1b\xff'|'/odd/a b'`,
 		"du --by user":                    "USER|1000|1001|7|0",
@@ -135,5 +135,13 @@ func TestDuFailsInsteadOfPrintingAnEmptyTable(t *testing.T) {
 		if code, _, errs := cliRun(t, append([]string{"du"}, flags...)...); code != exit.Usage {
 			t.Errorf("bfsd du %q ends with %d: %s", flags, code, errs)
 		}
+	}
+}
+
+func TestDuTakesARelativePathWithAWarning(t *testing.T) {
+	var out, errs bytes.Buffer
+	kit.Must(t, duCmd{Path: "home/ann"}.show(&process{stdout: &out, stderr: &errs}, snapshots.Of(duFiles(t).Snapshot())))
+	if !strings.Contains(out.String(), "/home/ann/build") || !strings.Contains(errs.String(), "such as /home/ann") {
+		t.Errorf("it prints %s%s", &out, &errs)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"text/tabwriter"
 
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/core/fsop"
 	"bfsd/replica/wire"
@@ -18,7 +18,7 @@ type lockCmd struct {
 }
 
 type lockListCmd struct {
-	Path string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only in this file or tree, by its path in the cluster."`
+	Path string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only in this file or tree, by its path in the cluster, such as /home/ann."`
 	JSON bool   `name:"json" help:"Print one JSON object instead of a table."`
 	operatorFlags
 }
@@ -65,16 +65,15 @@ func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 	if len(list) == 0 && path != "" && !isUnknown {
 		p.tell("no locks there; " + pathAdvice + "; " + linkAdvice)
 	}
-	w := tabwriter.NewWriter(p.stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "STATE\tMODE\tBYTES\tGATEWAY\tMACHINE\tPATH")
+	table := terminal.NewTable(p.stdout, "state", "mode", "bytes", "gateway", "machine", "path")
 	for _, l := range list {
 		last := "end"
 		if l.Last != nil {
 			last = strconv.FormatUint(*l.Last, 10)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d-%s\t%s\t%s\t%s\n", l.State, l.Mode, l.First, last, shownText(cmp.Or(l.Gateway, "-")), shownPath(cmp.Or(l.Machine, "-")), shownPath(l.Path))
+		table.Row(l.State, l.Mode, fmt.Sprintf("%d-%s", l.First, last), shownText(cmp.Or(l.Gateway, "-")), shownPath(cmp.Or(l.Machine, "-")), shownPath(l.Path))
 	}
-	return w.Flush()
+	return table.Flush()
 }
 
 func describeLock(o *operator.Operator, l audit.Lock, machines map[string]string) lockJSON {

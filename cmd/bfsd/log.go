@@ -18,47 +18,70 @@ import (
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/core/fsop"
 )
 
 type logCmd struct {
-	Path    string   `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
-	Since   string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
-	Until   string   `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
-	User    []string `sep:"none" nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine. Repeat it for several."`
-	Gateway []string `sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
-	Summary bool     `help:"Count the changes of each gateway, machine and user, and name the newest snapshot before them. It may hold earlier damage."`
-	JSON    bool     `name:"json" help:"Print one JSON object a line instead of a table."`
+	Path     string   `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
+	Since    string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
+	Until    string   `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
+	User     []string `sep:"none" nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine. Repeat it for several."`
+	FrontEnd []string `aliases:"gateway" sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
+	Summary  bool     `help:"Count the changes of each gateway, client host and user, and name the newest snapshot before them. It may hold earlier damage."`
+	JSON     bool     `name:"json" help:"Print one JSON object a line instead of a table."`
+	followFlags
 	operatorFlags
 }
 
 func (logCmd) Help() string {
-	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the machine and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup.
+	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the client host and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup.
 
   bfsd audit log /home/ann --since 2h
-  bfsd audit log --summary --since 1d`
+  bfsd audit log --summary --since 1d
+  bfsd audit log --follow /projects/site --json
+
+--follow begins with the next change, or at --since. In JSON, a line with "notice" instead of "change" says that it has started, or that changes may be missing.`
 }
 
 func (c logCmd) checkFlags() error {
-	_, err := c.query()
-	return err
+	if _, _, err := c.query(); err != nil {
+		return err
+	}
+	return c.checkFollow()
 }
 
-func (c logCmd) query() (q audit.Query, err error) {
-	since, until, uids := time.Unix(0, 0), time.Unix(0, math.MaxInt64), make([]uint32, len(c.User))
-	q.Path, err = clusterPath(c.Path)
-	if err == nil && c.Since != "" {
-		since, _, err = parse.Moment(c.Since, time.Now())
+func (c logCmd) timeRange(now time.Time) (since, until time.Time, err error) {
+	since, until = time.Unix(0, 0), time.Unix(0, math.MaxInt64)
+	if c.Since != "" {
+		since, _, err = parse.Moment(c.Since, now)
 	}
-	if err == nil && c.Until != "" {
-		until, err = parse.Until(c.Until, c.Since, time.Now())
+	if err != nil || c.Until == "" {
+		return since, until, err
 	}
+	until, err = parse.Until(c.Until, c.Since, now)
 	if err == nil && c.Since != "" && until.Before(since) {
 		err = fmt.Errorf("--until %s lies before --since %s", c.Until, c.Since)
 	}
-	for i := 0; err == nil && i < len(uids); i++ {
-		uids[i], err = userNumber(c.User[i])
+	return since, until, err
+}
+
+func (c logCmd) query() (q audit.Query, until time.Time, err error) {
+	q.Path, err = clusterPath(c.Path)
+	if err != nil {
+		return q, until, err
+	}
+	since, until, err := c.timeRange(time.Now())
+	if err != nil {
+		return q, until, err
+	}
+	uids := make([]uint32, len(c.User))
+	for i, user := range c.User {
+		uids[i], err = userNumber(user)
+		if err != nil {
+			return q, until, err
+		}
 	}
 	q.Since, q.NoPaths = fsop.Time(max(since.UnixNano(), 0)), c.Summary
 	q.Wants = func(e *audit.Entry) bool {
@@ -66,9 +89,9 @@ func (c logCmd) query() (q audit.Query, err error) {
 		if (c.Summary && !byUser) || (len(uids) > 0 && (!byUser || !slices.Contains(uids, e.UID))) {
 			return false
 		}
-		return int64(e.Time) <= until.UnixNano() && (len(c.Gateway) == 0 || slices.ContainsFunc(c.Gateway, namesGatewayOf(e)))
+		return int64(e.Time) <= until.UnixNano() && (len(c.FrontEnd) == 0 || slices.ContainsFunc(c.FrontEnd, namesGatewayOf(e)))
 	}
-	return q, err
+	return q, until, nil
 }
 
 func sourceName(s fsop.HistorySource) string {
@@ -122,13 +145,16 @@ func shownText(text string) string {
 }
 
 func (c logCmd) operate(p *process, o *operator.Operator) error {
-	q, _ := c.query()
+	if c.Follow {
+		return c.follow(p, o)
+	}
+	q, _, _ := c.query()
 	machines, err := o.MachineNames()
 	if err != nil {
 		return err
 	}
 	w, found, groups := bufio.NewWriterSize(p.stdout, 64<<10), 0, summary{}
-	unseen, isLink := slices.Clone(c.Gateway), false
+	unseen, isLink := slices.Clone(c.FrontEnd), false
 	head, err := audit.Search(o.Ask, q, func(e *audit.Entry) error {
 		found++
 		unseen = slices.DeleteFunc(unseen, namesGatewayOf(e))
@@ -138,9 +164,9 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 			return nil
 		}
 		if found == 1 && !c.JSON {
-			fmt.Fprintf(w, logLine, "TIME", "GATEWAY", "MACHINE", "USER", "CHANGE", "PATH")
+			printLogHeadings(w)
 		}
-		return c.print(w, e, authorOf(e, machines))
+		return c.print(w, e, authorOf(e, machines), "")
 	})
 	unknown, isUnknown := errors.AsType[*audit.UnknownPathError](err)
 	if isUnknown { // like a gap, it leaves the exit code alone
@@ -158,7 +184,7 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if isUnknown {
 		p.tell(unknown.Error())
 	} else if saysNone {
-		p.tell("the history has no such change")
+		p.tell("the audit log has no such change")
 	}
 	if isUnknown || isLink || (saysNone && c.Path != "") {
 		p.tell(pathAdvice)
@@ -179,7 +205,7 @@ func tellUnseen(p *process, head *fsop.GetHistoryResult, gateways []string) {
 		names = append(names, shownText(sourceName(s)))
 	}
 	for _, name := range gateways {
-		p.tell(fmt.Sprintf("the history shows nothing for --gateway %q; it has records of %s", name, cmp.Or(strings.Join(names, ", "), "none")))
+		p.tell(fmt.Sprintf("the audit log shows nothing for --front-end %q; it has records of %s", name, cmp.Or(strings.Join(names, ", "), "none")))
 	}
 }
 
@@ -197,7 +223,12 @@ func printJSONLine(w io.Writer, v any) error {
 	return err
 }
 
+// logLine has fixed widths, because a terminal.Table would hold back millions of rows.
 const logLine = "%-19s  %-10s  %-15s  %-5s  %-11s  %s\n"
+
+func printLogHeadings(w *bufio.Writer) {
+	fmt.Fprintf(w, logLine, "TIME", "GATEWAY", "MACHINE", "USER", "CHANGE", "PATH")
+}
 
 // recordJSON has its paths as changeJSON does.
 type recordJSON struct {
@@ -212,15 +243,17 @@ type recordJSON struct {
 	PathBase64 []byte `json:"path_base64,omitempty"`
 	ToBase64   []byte `json:"to_base64,omitempty"`
 	Uncertain  bool   `json:"path_uncertain,omitempty"`
+	Merged     bool   `json:"merged,omitempty"`
+	Cursor     string `json:"cursor,omitempty"`
 }
 
-func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
+func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string) error {
 	when, command, user, slash := time.Unix(0, int64(e.Time)), "", "-", ""
 	if e.Change == fsop.Commanded {
 		command = e.ToName
 	}
 	if c.JSON {
-		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To), e.Uncertain})
+		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To), e.Uncertain, e.Merged, cursor})
 	}
 	if by.User != nil {
 		user = strconv.FormatUint(uint64(e.UID), 10)
@@ -232,6 +265,9 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
 	if e.To != "" {
 		what += " -> " + shownPath(e.To+slash)
 	}
+	if e.Merged {
+		what += " (again)"
+	}
 	if e.Uncertain {
 		what += " (uncertain)"
 	}
@@ -239,23 +275,25 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author) error {
 	return err
 }
 
+const offAdvice = "the audit log is off, so the cluster records no changes; bfsd audit policy --on begins that"
+
 // tellGaps says why an answer may be incomplete.
 func tellGaps(p *process, now *fsop.GetHistoryResult, since fsop.Time) {
 	h := &now.History
 	switch {
 	case !h.Settings.On:
-		p.tell("the cluster records no changes; bfsd log-policy --on begins that")
+		p.tell(offAdvice)
 	case h.Began > since && h.Began != h.At:
-		p.tell("changes before " + localTime(h.Began) + " may be missing: the history was off, or an import has left its records behind")
+		p.tell("changes before " + localTime(h.Began) + " may be missing: the audit log was off, or a backup was restored without its records")
 	case h.Began > since:
-		p.tell("changes before " + localTime(h.Began) + " may be missing: the history was off")
+		p.tell("changes before " + localTime(h.Began) + " may be missing: the audit log was off")
 	}
 	if h.Expired > 0 && h.Expired >= since {
 		p.tell("records up to " + localTime(h.Expired) + " have expired")
 	}
 	for _, s := range now.Sources {
 		if s.Dropped > 0 && s.DroppedUntil >= since {
-			p.tell(fmt.Sprintf("the history was full, and has dropped %d records of %s, up to %s", s.Dropped, shownText(sourceName(s)), localTime(s.DroppedUntil)))
+			p.tell(fmt.Sprintf("the audit log was full, and has evicted %s of %s, up to %s", terminal.Count(s.Dropped, "record"), shownText(sourceName(s)), localTime(s.DroppedUntil)))
 		}
 	}
 }

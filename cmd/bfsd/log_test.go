@@ -54,8 +54,8 @@ func TestLinesOfJSONHaveNoControlCharacters(t *testing.T) {
 }
 
 func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
-	c, _ := parseCommand(strings.Fields("log --user 1 --user 2 --gateway a --gateway b,c"), io.Discard, t.Output())
-	q, err := c.Log.query()
+	c, _ := parseCommand(strings.Fields("log --user 1 --user 2 --gateway a --front-end b,c"), io.Discard, t.Output())
+	q, _, err := c.Log.query()
 	kit.Must(t, err)
 	for uid := range uint32(3) {
 		for _, name := range []string{"a", "b,c", "b"} {

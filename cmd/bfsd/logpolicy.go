@@ -3,8 +3,8 @@ package main
 import (
 	"cmp"
 	"fmt"
-
-	"github.com/dustin/go-humanize/english"
+	"strings"
+	"time"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/parse"
@@ -14,34 +14,39 @@ import (
 )
 
 type logPolicyCmd struct {
-	On   bool         `xor:"on" help:"Record changes. Names of files and users' working hours are personal data."`
-	Off  bool         `xor:"on" help:"Record no more changes. The records stay until they expire."`
-	Size *parse.Bytes `placeholder:"SIZE" help:"The size of the history, in each replica's memory; 0: 64MiB, or a 64th of a small file system."`
-	Days *uint32      `placeholder:"N" help:"Records expire after so many days."`
+	On       bool         `xor:"on" help:"Record changes. Names of files and users' working hours are personal data."`
+	Off      bool         `xor:"on" help:"Record no more changes. The records stay until they expire."`
+	MaxBytes *parse.Bytes `aliases:"size" placeholder:"SIZE" help:"The size of the audit log, in each replica's memory; 0: 64MiB, or 1/64 of a small file system."`
+	Days     *uint32      `placeholder:"N" help:"Records expire after so many days."`
+	Yes      bool         `help:"Do not ask before records are dropped or recording stops."`
+	JSON     bool         `name:"json" help:"Print one JSON object instead of text."`
 	operatorFlags
 }
 
 func (logPolicyCmd) Help() string {
-	return `Flags that are not given keep their values; without any, the command prints the settings. A smaller size or fewer days drop records for good.`
+	return `Flags that are not given keep their values; without any, the command prints the settings. A smaller size or fewer days drop records for good, and --off leaves a gap, so a terminal is asked first.`
 }
 
 func (c logPolicyCmd) change(s *fsop.HistorySettings) {
 	s.On = (s.On || c.On) && !c.Off
 	s.Days = *cmp.Or(c.Days, &s.Days)
-	s.Bytes = *cmp.Or((*uint64)(c.Size), &s.Bytes)
+	s.Bytes = *cmp.Or((*uint64)(c.MaxBytes), &s.Bytes)
 }
 
 func (c logPolicyCmd) checkFlags() error {
 	s := fsop.HistorySettings{Days: fsop.HistoryDaysDefault}
 	c.change(&s)
 	if !s.Valid() {
-		return fmt.Errorf("the history keeps 1 to %d days, in %s to %s", fsop.HistoryDaysMax, terminal.Size(fsop.HistoryBytesMin), terminal.Size(fsop.HistoryBytesMax))
+		return fmt.Errorf("the audit log keeps 1 to %d days, in %s to %s", fsop.HistoryDaysMax, terminal.Size(fsop.HistoryBytesMin), terminal.Size(fsop.HistoryBytesMax))
 	}
 	return nil
 }
 
 func (c logPolicyCmd) operate(p *process, o *operator.Operator) error {
-	if c.On || c.Off || c.Size != nil || c.Days != nil {
+	if c.On || c.Off || c.MaxBytes != nil || c.Days != nil {
+		if err := c.confirmLosses(p, o); err != nil {
+			return err
+		}
 		if err := o.SetHistory(c.change); err != nil {
 			return err
 		}
@@ -50,12 +55,82 @@ func (c logPolicyCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
+	if c.JSON {
+		return p.printJSON(describeLogPolicy(now))
+	}
+	printLogPolicy(p, now)
+	return nil
+}
+
+func (c logPolicyCmd) confirmLosses(p *process, o *operator.Operator) error {
+	if c.Yes || !p.attended() {
+		return nil
+	}
+	now, err := audit.Describe(o.Ask)
+	if err != nil {
+		return err
+	}
+	losses := c.losses(now)
+	if len(losses) == 0 {
+		return nil
+	}
+	return p.confirm(strings.Join(losses, "\n"))
+}
+
+// losses says what the flags would do that cannot be undone.
+func (c logPolicyCmd) losses(now *fsop.GetHistoryResult) (losses []string) {
+	if c.Off && now.History.Settings.On {
+		losses = append(losses, "This stops the recording: the audit log will never have the changes that are made while it is off.")
+	}
+	if now.Used == 0 {
+		return losses
+	}
+	if c.Days != nil && *c.Days < logDays(now) {
+		losses = append(losses, fmt.Sprintf("This drops all records older than %s, for good.", terminal.Count(*c.Days, "day")))
+	}
+	switch {
+	case c.MaxBytes == nil:
+	case *c.MaxBytes == 0 && now.History.Settings.Bytes > fsop.HistoryBytesMin: // the default depends on the file system
+		losses = append(losses, fmt.Sprintf("The audit log holds %s. This drops the records beyond the default size, for good.", terminal.Size(now.Used)))
+	case *c.MaxBytes != 0 && uint64(*c.MaxBytes) < now.Size:
+		losses = append(losses, fmt.Sprintf("The audit log holds %s. This drops the records beyond %s, for good.", terminal.Size(now.Used), terminal.Size(uint64(*c.MaxBytes))))
+	}
+	return losses
+}
+
+func logDays(now *fsop.GetHistoryResult) uint32 {
+	return cmp.Or(now.History.Settings.Days, fsop.HistoryDaysDefault)
+}
+
+type logPolicyJSON struct {
+	On        bool      `json:"on"`
+	Days      uint32    `json:"days"`
+	MaxBytes  uint64    `json:"max_bytes"`
+	UsedBytes uint64    `json:"used_bytes"`
+	SetBy     string    `json:"set_by,omitempty"`
+	SetAt     time.Time `json:"set_at,omitzero"`
+	// CompleteSince is absent if the log is off, or has lost no record.
+	CompleteSince time.Time `json:"complete_since,omitzero"`
+}
+
+func describeLogPolicy(now *fsop.GetHistoryResult) logPolicyJSON {
+	h := &now.History
+	d := logPolicyJSON{On: h.Settings.On, Days: logDays(now), MaxBytes: now.Size, UsedBytes: now.Used}
+	if h.Version > 0 {
+		d.SetBy, d.SetAt = h.By, time.Unix(0, int64(h.At))
+	}
+	if since := now.WholeSince(); d.On && since > 0 {
+		d.CompleteSince = time.Unix(0, int64(since))
+	}
+	return d
+}
+
+func printLogPolicy(p *process, now *fsop.GetHistoryResult) {
 	h, state := &now.History, "off"
 	if h.Settings.On {
 		state = "on"
 	}
-	days := english.Plural(int(cmp.Or(h.Settings.Days, fsop.HistoryDaysDefault)), "day", "")
-	fmt.Fprintf(p.stdout, "the history is %s; it keeps records for %s, and holds %s of %s\n", state, days, terminal.Size(now.Used), terminal.Size(now.Size))
+	fmt.Fprintf(p.stdout, "the audit log is %s; it keeps records for %s, and holds %s of %s\n", state, terminal.Count(logDays(now), "day"), terminal.Size(now.Used), terminal.Size(now.Size))
 	if h.Version > 0 {
 		fmt.Fprintf(p.stdout, "%s set that at %s\n", shownText(h.By), localTime(h.At))
 	}
@@ -66,5 +141,4 @@ func (c logPolicyCmd) operate(p *process, o *operator.Operator) error {
 	default:
 		fmt.Fprintf(p.stdout, "it reaches back to %s without a gap\n", localTime(since))
 	}
-	return nil
 }

@@ -2,20 +2,19 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/core/fsop"
 )
 
-// summary counts records for bfsd log --summary.
+// summary counts records for bfsd audit log --summary.
 type summary map[caller]*tally
 
 type caller struct {
@@ -73,10 +72,7 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead,
 	if err != nil {
 		return err
 	}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	if !asJSON {
-		fmt.Fprintln(w, "GATEWAY\tMACHINE\tUSER\tCHANGES\tWROTE\tRENAMED\tREMOVED\tFIRST\tLAST\tSNAPSHOT BEFORE")
-	}
+	table := terminal.NewTable(out, "gateway", "machine", "user", "changes", "wrote", "renamed", "removed", "first", "last", "snapshot before")
 	for _, t := range slices.SortedFunc(maps.Values(s), func(a, b *tally) int { return cmp.Or(b.Changes-a.Changes, a.First.Compare(b.First)) }) {
 		t.findSnapshot(now.Snapshots, h, since, restores)
 		if asJSON {
@@ -89,8 +85,11 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead,
 		if t.Removed { // another gateway may have its name now
 			t.Gateway += "(removed)"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%s\t%s\t%s\n", shownText(t.Gateway), shownPath(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
+		table.Row(shownText(t.Gateway), shownPath(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
 			t.Kinds["renamed"], t.Kinds["removed"]+t.Kinds["replaced"], t.First.Format(time.DateTime), t.Last.Format(time.DateTime), cmp.Or(t.Snapshot, "(none)"))
 	}
-	return cmp.Or(err, w.Flush())
+	if asJSON {
+		return err
+	}
+	return table.Flush()
 }

@@ -26,7 +26,7 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas work together, so the file system works; 4: it stands still, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
+Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is unavailable, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {
@@ -35,10 +35,6 @@ func (c statusCmd) Run(p *process) error {
 		return err
 	}
 	if c.Watch {
-		const shortest = 50 * time.Millisecond
-		if c.Interval < shortest {
-			return exit.With(exit.Usage, fmt.Errorf("--interval %v: the shortest is %v", c.Interval, shortest))
-		}
 		return c.watch(p, observer)
 	}
 	cluster, report := observer.Settled(p.ctx, c.Timeout)
@@ -67,43 +63,19 @@ func (c statusCmd) Run(p *process) error {
 // watch prints the status repeatedly until the process is told to stop: in place in a terminal, else one line or JSON
 // object each time.
 func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
-	inPlace := isTerminal(p.stdout)
-	again := time.Tick(c.Interval)
-	for {
+	inPlace := isTerminal(p.stdout) && !c.JSON
+	return p.watch(c.Interval, inPlace, func(out *bytes.Buffer) error {
 		cluster, report := observer.Survey(p.ctx, c.Timeout)
-		select {
-		case <-p.ctx.Done():
-			return nil // requests failed because the process was told to stop
-		default:
-		}
-		var out bytes.Buffer
-		var err error
 		switch {
 		case c.JSON:
-			err = json.NewEncoder(&out).Encode(report)
+			return json.NewEncoder(out).Encode(report)
 		case inPlace:
-			out.WriteString(clearScreen)
-			fmt.Fprintf(&out, "%s, every %v; Ctrl-C ends this\n\n", time.Now().Format(time.TimeOnly), c.Interval)
-			err = report.Print(&out, cluster, c.Config)
-		default:
-			fmt.Fprintf(&out, "%s %s\n", time.Now().Format(time.RFC3339), report.Line(cluster))
+			return report.Print(out, cluster, c.Config)
 		}
-		if err == nil {
-			_, err = out.WriteTo(p.stdout)
-		}
-		if err != nil {
-			return fmt.Errorf("printing the status: %w", err)
-		}
-		select {
-		case <-again:
-		case <-p.ctx.Done():
-			return nil
-		}
-	}
+		fmt.Fprintf(out, "%s %s\n", time.Now().Format(time.RFC3339), report.Line(cluster))
+		return nil
+	})
 }
-
-// clearScreen also moves the cursor to the top left.
-const clearScreen = "\x1b[H\x1b[2J"
 
 func isTerminal(w io.Writer) bool {
 	f, ok := w.(*os.File)

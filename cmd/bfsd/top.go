@@ -1,12 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/term"
@@ -19,14 +20,16 @@ import (
 )
 
 type topCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	JSON    bool          `name:"json" help:"Print one JSON object instead of a table."`
-	Timeout time.Duration `default:"2s" help:"How long to wait for a replica's answer."`
+	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	JSON     bool          `name:"json" help:"Print one JSON object instead of a table."`
+	Watch    bool          `help:"Refresh until Ctrl-C, also without a terminal: one table each time (with --json: one object on a line)."`
+	Interval time.Duration `default:"1s" placeholder:"TIME" help:"How often to refresh (${default})."`
+	Timeout  time.Duration `default:"2s" help:"How long to wait for a replica's answer."`
 }
 
 func (topCmd) Help() string {
-	return `Shows the calls and bytes a second that have reached the replicas in the last five seconds, the busiest machine first. Reads from a cache do not count. The machine - stands for a front end's own calls, a command or a Go program. It refreshes on a terminal until Ctrl-C, and otherwise prints once.
-It asks the status addresses, and needs no key. f faulty replicas can neither hide a machine nor accuse one. Exit code 4: fewer than 2f+1 replicas give their counts.`
+	return `Shows the calls and bytes a second that have reached the replicas in the last five seconds, the busiest client host first. Reads from a cache do not count; a server-side copy counts as written. The machine - stands for a front end's own calls, a command or a Go program. It refreshes on a terminal until Ctrl-C, and otherwise prints once, unless --watch is given.
+It asks the status addresses, and needs no key. f faulty replicas can neither hide a client host nor accuse one. Exit code 4: fewer than 2f+1 replicas give their counts. While it refreshes, it waits for them instead.`
 }
 
 func (c topCmd) Run(p *process) error {
@@ -37,7 +40,7 @@ func (c topCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	if isTerminal(p.stdout) && !c.JSON {
+	if c.Watch || (isTerminal(p.stdout) && !c.JSON) {
 		return c.watch(p, observer)
 	}
 	top, err := c.ask(p, observer)
@@ -60,26 +63,25 @@ func (c topCmd) ask(p *process, observer *doctor.Observer) (statuspage.Top, erro
 		cluster.N()-len(top.Missing), cluster.N(), cluster.Quorum(), strings.Join(top.Missing, "\n"), terminal.Quote(c.Config)))
 }
 
-// watch redraws the terminal until the process is told to stop. It outlasts an outage.
+// watch outlasts an outage.
 func (c topCmd) watch(p *process, observer *doctor.Observer) error {
-	again := time.Tick(time.Second)
-	for {
-		screen := c.screen(p, observer)
-		select {
-		case <-p.ctx.Done():
-			return nil // the last table stays
-		default:
-		}
-		_, err := fmt.Fprintf(p.stdout, "%s%s; Ctrl-C ends this\n\n%s", clearScreen, time.Now().Format(time.TimeOnly), screen)
-		if err != nil {
-			return err
-		}
-		select {
-		case <-again:
-		case <-p.ctx.Done():
+	inPlace := isTerminal(p.stdout) && !c.JSON
+	return p.watch(c.Interval, inPlace, func(out *bytes.Buffer) error {
+		if inPlace {
+			out.WriteString(c.screen(p, observer))
 			return nil
 		}
-	}
+		top, err := c.ask(p, observer)
+		switch {
+		case err == nil && c.JSON:
+			return json.NewEncoder(out).Encode(top)
+		case err == nil:
+			fmt.Fprintf(out, "%s\n%s\n", time.Now().Format(time.RFC3339), c.table(top))
+		case p.ctx.Err() == nil:
+			p.tell(err.Error())
+		}
+		return nil
+	})
 }
 
 // screen returns as many rows as fit, since the busiest would scroll away first.
@@ -98,24 +100,23 @@ func (c topCmd) screen(p *process, observer *doctor.Observer) string {
 
 func (c topCmd) table(top statuspage.Top) string {
 	var out strings.Builder
-	w := tabwriter.NewWriter(&out, 0, 0, 2, ' ', 0)
+	table := terminal.NewTable(&out, "gateway", "machine", "changes/s", "locks/s", "reads/s", "written/s", "read/s")
 	row := func(gateway, machine string, n activity.Counts) {
-		fmt.Fprintf(w, "%s\t%s\t%.1f\t%.1f\t%.1f\t%s\t%s\n", gateway, machine, n.Changes, n.Locks, n.Reads,
+		table.Row(gateway, machine, fmt.Sprintf("%.1f", n.Changes), fmt.Sprintf("%.1f", n.Locks), fmt.Sprintf("%.1f", n.Reads),
 			terminal.Size(uint64(n.WrittenBytes)), terminal.Size(uint64(n.ReadBytes)))
 	}
-	fmt.Fprintln(w, "GATEWAY\tMACHINE\tCHANGES/s\tLOCKS/s\tREADS/s\tWRITTEN/s\tREAD/s")
 	for _, r := range top.Rows {
 		row(shownText(r.Gateway), shownPath(cmp.Or(r.Machine, "-")), r.Counts)
 	}
 	if top.Others != (activity.Counts{}) {
 		row("(others)", "-", top.Others)
 	}
-	_ = w.Flush() // a Builder does not fail
+	_ = table.Flush() // a Builder does not fail
 	out.WriteString("\n")
 	for _, reason := range top.Missing {
 		fmt.Fprintf(&out, "Without %s\n", reason)
 	}
-	fmt.Fprintf(&out, "For users: bfsd log --summary --since 5m --config %s\n", terminal.Quote(c.Config))
+	fmt.Fprintf(&out, "For users: bfsd audit log --summary --since 5m --config %s\n", terminal.Quote(c.Config))
 	fmt.Fprintf(&out, "For locked files: bfsd lock list --config %s\n", terminal.Quote(c.Config))
 	return out.String()
 }

@@ -69,7 +69,7 @@ func TestTopNeedsThreeOfFourReplicas(t *testing.T) {
 	top := func(kinds string) (int, string, string) {
 		return cliRun(t, "top", "--json", "--timeout", "1m", "--config", countingCluster(t, kinds))
 	}
-	for absent, reason := range map[string]string{"dead": "EOF", "old": "it needs an upgrade", "foreign": "another replica"} {
+	for absent, reason := range map[string]string{"dead": "the connection was closed", "old": "it needs an upgrade", "foreign": "another replica"} {
 		_, out, errs := top("lying good good " + absent)
 		var got statuspage.Top
 		err := json.Unmarshal([]byte(out), &got)
@@ -116,4 +116,20 @@ func TestTopQuotesNames(t *testing.T) {
 	if strings.Count(out, `$'\x1b[2J\x09\x0a'`) != 2 {
 		t.Errorf("a terminal would obey %q", out)
 	}
+}
+
+func TestTopWatchesWithoutATerminal(t *testing.T) {
+	tier.Slow(t)
+	path := countingCluster(t, "good lying good good") //nolint:dupword // one word for each replica
+	args := []string{"top", "--watch", "--interval", "50ms", "--timeout", "1m", "--config", path}
+	tables, objects := watchStatus(t, args...), watchStatus(t, append(args, "--json")...)
+	for range 2 {
+		tables.await("office", "412.0")
+		var got statuspage.Top
+		if err := json.Unmarshal([]byte(objects.next()), &got); err != nil || !slices.Equal(got.Rows, busyRows) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	}
+	tables.end()
+	objects.end()
 }

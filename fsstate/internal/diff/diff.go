@@ -165,6 +165,9 @@ func ListNames(v inodes.View, a *fsop.ListNames) *fsop.ListNamesResult {
 		return &fsop.ListNamesResult{Head: fsop.Head{Status: fsop.ESTALE}}
 	}
 	r := &fsop.ListNamesResult{Parent: n.Parent, Slot: fsop.NoNames}
+	if a.Slot == fsop.OwnAttr && v.State.Rules >= fsop.RulesOwnAttr {
+		r.Names = []fsop.DirEntry{{Ino: n.Ino, Attr: &fsop.Attr{Mtime: n.Mtime, Ctime: n.Ctime}}}
+	}
 	if a.Slot >= fsop.NoNames {
 		return r
 	}

@@ -3,6 +3,7 @@ package audit
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"bfsd/internal/core/fsop"
 )
@@ -44,6 +45,42 @@ func (l *live) dirsOf(ino, known uint64) []uint64 {
 		return nil
 	}
 	return []uint64{own.parent}
+}
+
+// apply brings the listings up to date with a record. A listing may have seen the change already.
+func (l *live) apply(r *fsop.Record) {
+	if r.Change > fsop.Replaced {
+		return
+	}
+	lost, gained := links(r)
+	if dir := l.listings[fsop.Cursor{Ino: lost.dir}]; dir != nil {
+		dir.entries[r.Ino] = slices.DeleteFunc(dir.entries[r.Ino], func(name string) bool { return name == lost.name })
+		if len(dir.entries[r.Ino]) == 0 {
+			delete(dir.entries, r.Ino)
+		}
+	}
+	if dir := l.listings[fsop.Cursor{Ino: gained.dir}]; dir != nil && !slices.Contains(dir.entries[r.Ino], gained.name) {
+		dir.entries[r.Ino] = append(dir.entries[r.Ino], strings.Clone(gained.name))
+	}
+	delete(l.listings, fsop.Cursor{Ino: r.Ino, Slot: fsop.NoNames})
+	if r.Type != fsop.TypeDirectory || r.Change != fsop.Renamed {
+		delete(l.listings, fsop.Cursor{Ino: r.Ino})
+	}
+}
+
+// trim empties the cache if it has more than so many listings and entries.
+func (l *live) trim(limit int) {
+	size := 0
+	for key, cached := range l.listings {
+		if key.Slot != 0 && key.Slot != fsop.NoNames { // only fetch needed it
+			delete(l.listings, key)
+			continue
+		}
+		size += 1 + len(cached.entries)
+	}
+	if size > limit {
+		clear(l.listings)
+	}
 }
 
 func (l *live) fetch(with Ask) error {

@@ -1,6 +1,6 @@
-// Package audit searches the history of changes, and lists locks. The replicas answer in bounded
+// Package audit searches and follows the audit log, and lists locks. The replicas answer in bounded
 // parts and by inode number; this package merges, filters and finds paths. Start reading at
-// search.go, then at paths.go.
+// search.go, then at paths.go and follow.go.
 package audit
 
 import (

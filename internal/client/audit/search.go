@@ -26,17 +26,25 @@ type Entry struct {
 	Source    fsop.HistorySource
 	Path, To  string
 	Uncertain bool // records are missing, so the paths are only the best known
+	Merged    bool // from a Follower: a later change that shares this record, with its own time and path
 }
 
 // UnknownPathError says that neither today's files nor the records have a name of a path.
 type UnknownPathError struct{ Name string }
 
 func (e *UnknownPathError) Error() string {
-	return fmt.Sprintf("cannot tell what happened at that path: neither today's files nor the history have %q there", e.Name)
+	return fmt.Sprintf("cannot tell what happened at that path: neither today's files nor the audit log have %q there", e.Name)
 }
 
 func newReader(with Ask, after uint64) *reader {
 	return &reader{with: with, newest: after, naming: map[uint64][]int{}, live: live{listings: map[fsop.Cursor]*listing{}}}
+}
+
+// newLister returns a reader of today's files, which reads no records.
+func newLister(with Ask) *reader {
+	h := newReader(with, ^uint64(0))
+	h.head = new(fsop.GetHistoryResult)
+	return h
 }
 
 // Search calls yield for the selected records, the oldest first. The result tells which records
@@ -55,30 +63,49 @@ func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult
 	head, count := h.head, len(h.records)
 	s, err := h.subjectOf(q.Path)
 	known := len(s.at) > 0
+	if err == nil {
+		err = h.each(&q, s, head, count, func(e *Entry, _ int) error {
+			known = known || e.Name == path.Base(q.Path)
+			return yield(e)
+		})
+	}
+	if err == nil && !known {
+		return head, &UnknownPathError{s.name}
+	}
+	return head, err
+}
+
+// each calls yield for the selected ones of the first count records, with their moments.
+func (h *reader) each(q *Query, s subject, head *fsop.GetHistoryResult, count int, yield func(*Entry, int) error) error {
 	var entries []Entry
-	for first := 0; first < count && err == nil; first += batch {
-		err = h.settle(func() {
-			entries = entries[:0]
+	var moments []int
+	for first := 0; first < count; first += batch {
+		err := h.settle(func() {
+			entries, moments = entries[:0], moments[:0]
 			for moment := first; moment < min(first+batch, count); moment++ {
-				entries = append(entries, Entry{Record: h.at(moment), Source: sourceOf(head, h.chunks[h.records[moment].chunk].Source)})
+				entries = append(entries, h.entryAt(head, moment))
 				e := &entries[len(entries)-1]
-				if !h.selects(&q, s, e, moment) {
-					entries = entries[:len(entries)-1]
+				if h.selects(q, s, e, moment) {
+					moments = append(moments, moment)
 				}
+				entries = entries[:len(moments)]
 				if e.MovesDirectory(e.Source.ID) || h.movedBefore(moment) != h.movedBefore(moment+1) {
 					h.forgetDirs()
 				}
 			}
 		})
 		for i := 0; i < len(entries) && err == nil; i++ {
-			known = known || entries[i].Name == path.Base(q.Path)
-			err = yield(&entries[i])
+			err = yield(&entries[i], moments[i])
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if err == nil && !known {
-		return head, &UnknownPathError{s.name}
-	}
-	return head, err
+	return nil
+}
+
+func (h *reader) entryAt(head *fsop.GetHistoryResult, moment int) Entry {
+	return Entry{Record: h.at(moment), Source: sourceOf(head, h.chunks[h.records[moment].chunk].Source)}
 }
 
 // selects reports whether a query wants an entry, and then gives it its paths.
@@ -123,8 +150,7 @@ func Locks(with Ask, path string) (locks []Lock, err error) {
 		}
 		all = append(all, part.Locks...)
 	}
-	h := newReader(with, ^uint64(0)) // it reads no records
-	h.head = new(fsop.GetHistoryResult)
+	h := newLister(with)
 	s, err := h.subjectOf(path)
 	if err != nil {
 		return nil, err

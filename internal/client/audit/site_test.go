@@ -45,8 +45,10 @@ func newFS(records bool) *fsstate.FS {
 	return fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsstate.RulesNewest, History: records, Replicas: 1, Keys: judge{}})
 }
 
-func newSite(t *testing.T, records bool) *site {
-	s := &site{T: t, fs: newFS(records), now: 20000 * fsop.Day}
+func newSite(t *testing.T, records bool) *site { return newSiteOf(t, newFS(records)) }
+
+func newSiteOf(t *testing.T, fs *fsstate.FS) *site {
+	s := &site{T: t, fs: fs, now: 20000 * fsop.Day}
 	s.must(&fsop.VoteSettings{Configuration: fsop.Configuration{Members: []fsop.Member{
 		{ID: desk, Name: "desk", Key: []byte("d")},
 		{ID: laptop, Name: "laptop", Key: []byte("l")},

@@ -56,6 +56,14 @@ type ListNames struct {
 // NoNames is the ListNames.Slot after all names.
 const NoNames = 1<<63 - 1
 
+// OwnAttr is the ListNames.Slot that asks for Parent, and for one entry with the inode's Mtime
+// and Ctime. Before RulesOwnAttr it is answered like NoNames.
+const OwnAttr = NoNames + 1
+
+// RulesOwnAttr is the version from which ListNames knows OwnAttr. With it, a follower of the audit
+// log sees the changes that share an earlier record. Caches are not concerned: they do not answer it.
+const RulesOwnAttr Rules = 9
+
 // ListNamesResult answers ListNames: ENOENT if the snapshot does not exist, ESTALE if the inode
 // does not.
 type ListNamesResult struct {

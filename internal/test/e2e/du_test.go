@@ -92,13 +92,13 @@ func TestDuNamesWhatFillsTheCluster(t *testing.T) {
 	}
 	says(t, as(1001, "! dd if=/dev/zero of=anna/talk bs=1M count=1 conv=fsync 2>&1"), "No space left")
 	advises("bfsd du")
-	rowOf(t, c.bfsd("du --depth 2"), `/job\n 2 1.0 MiB 6.0 MiB /job/run\n.* /anna$`)
-	rowOf(t, c.bfsd("du --by user"), `USER\n 3 1.0 MiB 6.0 MiB 1000$`)
+	rowOf(t, c.bfsd("du --depth 2"), `/job\n2 1.0 MiB 6.0 MiB /job/run\n.* /anna$`)
+	rowOf(t, c.bfsd("du --by user"), `USER\n3 1.0 MiB 6.0 MiB 1000$`)
 
 	c.bfsd("snapshot delete --all --yes")
 	says(t, as(1001, "cd anna; rm talk; ! touch $(seq 50) 2>&1"), "No space left")
 	advises("bfsd du --sort=files", "bfsd resize --max-files")
-	rowOf(t, c.bfsd("du --sort files"), ` /\n 46 .* /anna$`)
+	rowOf(t, c.bfsd("du --sort files"), ` /\n46 .* /anna$`)
 	c.bfsd("resize --max-files 100")
 	as(1001, "echo more >anna/more; rm anna/*")
 	rowOf(t, c.bfsd("du /anna"), "1 0 bytes 0 bytes /anna$")

@@ -159,7 +159,7 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	c.wait()
 
 	t.Log(c.bfsd("log-policy"))
-	says(t, c.bfsd("log --summary"), "the history was full", "(unknown)")
+	says(t, c.bfsd("log --summary"), "the audit log was full", "(unknown)")
 	_, stop := c.Load(c.nfs, tier.Stretch(harness.Rest, 0))
 	defer stop()
 	for _, search := range historySearches {

@@ -69,8 +69,8 @@ func gatewaysKeepCaching(t *testing.T, commit string) {
 	share("after")
 
 	// A cluster that 0.5 has made keeps no history by itself.
-	says(t, c.bfsd("log"), "no such change", "bfsd log-policy --on")
-	says(t, c.bfsd("log-policy --on"), "the history is on")
+	says(t, c.bfsd("log"), "no such change", "bfsd audit policy --on")
+	says(t, c.bfsd("log-policy --on"), "the audit log is on")
 	share("logged")
 	rowOf(t, c.bfsd("log"), `five \S+ 0 wrote /home/logged0.5/file`)
 }

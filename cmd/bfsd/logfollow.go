@@ -1,0 +1,337 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
+	"bfsd/internal/client/audit"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/auth/atomicfile"
+)
+
+const (
+	// cursorSaveEvery is how often the cursor file is written if only unselected records pass.
+	cursorSaveEvery = 10 * time.Second
+	// machinesSeenMax bounds the addresses whose names have been looked for. Gateways choose them.
+	machinesSeenMax = 4096
+)
+
+type followFlags struct {
+	Follow      bool          `short:"f" help:"Print changes as they happen, until Ctrl-C. It waits through outages, and reports gaps."`
+	Interval    time.Duration `default:"250ms" placeholder:"TIME" help:"How often to ask for changes, with --follow (${default})."`
+	AfterCursor string        `nonempty:"" placeholder:"CURSOR" help:"With --follow: resume after the JSON line that had this cursor."`
+	CursorFile  string        `nonempty:"" placeholder:"FILE" help:"With --follow: keep the position in this file, and resume from there if it exists."`
+}
+
+func (c logCmd) checkFollow() error {
+	switch {
+	case !c.Follow && (c.AfterCursor != "" || c.CursorFile != ""):
+		return errors.New("a cursor needs --follow")
+	case c.Follow && c.Summary:
+		return errors.New("--summary counts past changes: leave out --follow")
+	}
+	if _, err := c.startCursor(); err != nil {
+		return err
+	}
+	return checkInterval(c.Interval)
+}
+
+// startCursor returns nil if the follower does not resume.
+func (c followFlags) startCursor() (*audit.Cursor, error) {
+	text, origin := c.AfterCursor, "--after-cursor"
+	if text == "" && c.CursorFile == "" {
+		return nil, nil
+	}
+	if text == "" {
+		saved, err := readCursorFile(c.CursorFile)
+		if errors.Is(err, fs.ErrNotExist) || (err == nil && saved == "") { // mktemp makes an empty one
+			return nil, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("--cursor-file: %w", err)
+		}
+		text, origin = saved, "the content of "+shownPath(c.CursorFile)
+	}
+	cursor, err := audit.ParseCursor(strings.TrimSpace(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s is %w", origin, err)
+	}
+	return &cursor, nil
+}
+
+func readCursorFile(name string) (string, error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return "", err
+	}
+	if !info.Mode().IsRegular() || info.Size() > 1<<10 { // saving would replace it
+		return "", fmt.Errorf("%s is not a small regular file", shownPath(name))
+	}
+	text, err := os.ReadFile(name)
+	return string(text), err
+}
+
+func (c logCmd) open(p *process) (*operator.Operator, error) {
+	if c.Follow {
+		p.ctx = whileRead(p.ctx, p.stdout)
+	}
+	return c.operatorFlags.open(p)
+}
+
+// whileRead returns a context that also ends when out is a pipe whose reader has gone. Without
+// it, "| head -n 1" would wait for a second change.
+func whileRead(ctx context.Context, out io.Writer) context.Context {
+	file, isFile := out.(*os.File)
+	if !isFile {
+		return ctx
+	}
+	signal.Ignore(syscall.SIGPIPE)
+	ctx, cancel := context.WithCancel(ctx)
+	fds := []unix.PollFd{{Fd: int32(file.Fd())}} // errors are reported without asking
+	go func() {
+		defer cancel()
+		for ctx.Err() == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) == 0 {
+			_, _ = unix.Poll(fds, 0) // after a failure, the next write finds the pipe closed
+			time.Sleep(100 * time.Millisecond)
+		}
+	}()
+	return ctx
+}
+
+// logFollower prints the events of bfsd audit log --follow.
+type logFollower struct {
+	logCmd
+	p   *process
+	o   *operator.Operator
+	out *bufio.Writer
+
+	machines     map[string]string
+	machinesSeen map[string]bool
+	headed       bool // the table has its headings
+	printed      bool // since the cursor was saved
+	saved        audit.Cursor
+	savedAt      time.Time
+}
+
+// follow ends without an error at a signal, at a closed pipe, and after --until.
+func (c logCmd) follow(p *process, o *operator.Operator) error {
+	o.ShareKey()
+	f := &logFollower{logCmd: c, p: p, o: o, out: bufio.NewWriterSize(p.stdout, 64<<10), machinesSeen: map[string]bool{}}
+	err := f.run()
+	if errors.Is(err, syscall.EPIPE) || (p.ctx.Err() != nil && errors.Is(err, context.Canceled)) {
+		return nil
+	}
+	return err
+}
+
+func (f *logFollower) run() error {
+	q, until, err := f.query()
+	if err != nil {
+		return err
+	}
+	after, err := f.startCursor()
+	if err != nil {
+		return err
+	}
+	if err := f.warnOfLimits(q.Path); err != nil { // until this has worked, --timeout applies
+		return err
+	}
+	follower, err := audit.Follow(f.ask, q, after)
+	if err != nil {
+		return err
+	}
+	if err := f.save(follower.Cursor(), true); err != nil { // a wrong path fails at once
+		return err
+	}
+	again := time.Tick(f.Interval)
+	// The first poll after --until finds the last records, and the second the changes that share them.
+	for late := 0; late < 2; {
+		if time.Now().After(until) {
+			late++
+		}
+		pollErr := follower.Poll(f.printEvent)
+		if err := cmp.Or(f.save(follower.Cursor(), late > 0 || pollErr != nil), pollErr); err != nil {
+			return err
+		}
+		select {
+		case <-again:
+		case <-f.p.ctx.Done():
+			return f.save(follower.Cursor(), true)
+		}
+	}
+	return nil
+}
+
+func (f *logFollower) warnOfLimits(path string) error {
+	if _, err := audit.Describe(f.o.Ask); err != nil {
+		return err
+	}
+	exists, err := audit.Exists(f.o.Ask, path)
+	if err != nil {
+		return err
+	}
+	if !exists {
+		f.p.tell(fmt.Sprintf("%s does not exist yet; %s; %s", shownPath(path), pathAdvice, linkAdvice))
+	}
+	seesMerged, err := audit.SeesMerged(f.o.Ask)
+	if err != nil {
+		return err
+	}
+	if !seesMerged {
+		f.p.tell("until all replicas are upgraded, a file's repeated changes within a minute show only once")
+	}
+	return f.warnOfUnknownFrontEnds()
+}
+
+// warnOfUnknownFrontEnds keeps a typing error from looking like a quiet cluster.
+func (f *logFollower) warnOfUnknownFrontEnds() error {
+	if len(f.FrontEnd) == 0 {
+		return nil
+	}
+	head, err := audit.Describe(f.o.Ask)
+	if err != nil {
+		return err
+	}
+	known := map[string]bool{}
+	for _, s := range head.Sources {
+		known[sourceName(s)] = true
+	}
+	for _, name := range f.FrontEnd {
+		if !known[name] {
+			f.p.tell(fmt.Sprintf("the audit log has no records of a front end %q yet", name))
+		}
+	}
+	return nil
+}
+
+// save flushes the output, and only then stores the cursor: a crash may repeat lines, but loses none.
+func (f *logFollower) save(cursor audit.Cursor, now bool) error {
+	if err := f.out.Flush(); err != nil {
+		return err
+	}
+	due := now || f.printed || time.Since(f.savedAt) >= cursorSaveEvery
+	if f.CursorFile == "" || !due || (cursor == f.saved && !f.savedAt.IsZero()) {
+		return nil
+	}
+	if err := atomicfile.Replace(f.CursorFile, []byte(cursor.String()+"\n"), 0o644); err != nil {
+		return fmt.Errorf("saving the cursor: %w", err)
+	}
+	f.saved, f.savedAt, f.printed = cursor, time.Now(), false
+	return nil
+}
+
+// throughOutages repeats a call until the cluster answers it.
+func throughOutages[R any](p *process, call func() (R, error)) (R, error) {
+	for waited := false; ; waited = true {
+		result, err := call()
+		if err == nil && waited {
+			p.tell("the cluster answers again")
+		}
+		if err == nil || exit.Code(err) != exit.NoQuorum {
+			return result, err
+		}
+		if !waited {
+			p.tell(err.Error() + "; still waiting")
+		}
+	}
+}
+
+func (f *logFollower) ask(args fsop.Args) (fsop.Result, error) {
+	if err := f.out.Flush(); err != nil { // the call may wait for long
+		return nil, err
+	}
+	return throughOutages(f.p, func() (fsop.Result, error) { return f.o.Ask(args) })
+}
+
+func (f *logFollower) printEvent(event audit.Event) error {
+	if err := f.p.ctx.Err(); err != nil {
+		return err
+	}
+	if event.Notice != nil {
+		return f.printNotice(event.Notice, event.Cursor)
+	}
+	if err := f.learnMachine(event.Entry.Machine); err != nil {
+		return err
+	}
+	if !f.headed && !f.JSON {
+		printLogHeadings(f.out)
+	}
+	f.headed, f.printed = true, true
+	return f.print(f.out, event.Entry, authorOf(event.Entry, f.machines), event.Cursor.String())
+}
+
+// learnMachine reads the names of client hosts again for a new address, which may be that of a
+// host that was authorized meanwhile.
+func (f *logFollower) learnMachine(address string) (err error) {
+	if f.machinesSeen[address] {
+		return nil
+	}
+	if len(f.machinesSeen) == machinesSeenMax {
+		clear(f.machinesSeen)
+	}
+	f.machinesSeen[strings.Clone(address)] = true
+	f.machines, err = throughOutages(f.p, f.o.MachineNames)
+	return err
+}
+
+// noticeJSON is a line that is no change. It has "notice" where a recordJSON has "change".
+type noticeJSON struct {
+	Time    time.Time        `json:"time"`
+	Notice  audit.NoticeKind `json:"notice"`
+	Message string           `json:"message"`
+	Until   time.Time        `json:"until,omitzero"`
+	Gateway string           `json:"gateway,omitempty"`
+	Cursor  string           `json:"cursor"`
+}
+
+func (f *logFollower) printNotice(n *audit.Notice, cursor audit.Cursor) error {
+	line := noticeJSON{Time: time.Now(), Notice: n.Kind, Message: describeNotice(n), Cursor: cursor.String()}
+	if n.Until > 0 {
+		line.Until = time.Unix(0, int64(n.Until))
+	}
+	if n.Kind == audit.Evicted {
+		line.Gateway = sourceName(n.Source)
+	}
+	if f.JSON {
+		if err := printJSONLine(f.out, line); err != nil {
+			return err
+		}
+	}
+	err := f.out.Flush() // both streams may go to one place
+	if n.Kind != audit.Started || !f.JSON {
+		f.p.tell(line.Message)
+	}
+	return err
+}
+
+func describeNotice(n *audit.Notice) string {
+	switch {
+	case n.Kind == audit.Started:
+		return "following the audit log; Ctrl-C ends this"
+	case n.Kind == audit.Off:
+		return offAdvice
+	case n.Kind == audit.Evicted:
+		return fmt.Sprintf("changes may be missing: the audit log was full, and has evicted records of %s up to %s", shownText(sourceName(n.Source)), localTime(n.Until))
+	case n.Kind == audit.Expired:
+		return "changes may be missing: records up to " + localTime(n.Until) + " have expired"
+	case n.Kind == audit.Gap && n.Until > 0:
+		return "changes may be missing: the audit log was off until " + localTime(n.Until) + ", or a backup of that time was restored"
+	case n.Command != "":
+		return "a snapshot is being restored: " + shownText(n.Command)
+	}
+	return "changes may be missing or undone: the file system was restored from a backup, or the cursor is another cluster's"
+}

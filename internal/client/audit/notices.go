@@ -1,0 +1,49 @@
+package audit
+
+import "bfsd/internal/core/fsop"
+
+// NoticeKind says what a Notice is about. Scripts read the values.
+type NoticeKind string
+
+// The kinds of notices.
+const (
+	Started  NoticeKind = "started"  // all changes from now on will be reported
+	Evicted  NoticeKind = "evicted"  // unread records of Source, up to Until, have gone for lack of space
+	Expired  NoticeKind = "expired"  // unread records up to Until have expired
+	Off      NoticeKind = "off"      // the cluster records no changes
+	Gap      NoticeKind = "gap"      // the log was off up to Until, or a backup of that time was restored
+	Restored NoticeKind = "restored" // Command restores a snapshot; without one, the state is older than the cursor
+)
+
+// Notice is what a Follower says beside the changes.
+type Notice struct {
+	Kind    NoticeKind
+	Until   fsop.Time
+	Source  fsop.HistorySource
+	Command string
+}
+
+// losses returns what has happened to the records after a cursor between two heads. before is nil
+// at the first poll.
+func losses(at Cursor, before, now *fsop.GetHistoryResult) (notices []Notice) {
+	h := &now.History
+	if before == nil {
+		before = new(fsop.GetHistoryResult)
+	}
+	done := at.time
+	if at.part > 0 { // the rest of that operation's records has the same time
+		done--
+	}
+	if h.Settings.On && h.Began != at.began {
+		notices = append(notices, Notice{Kind: Gap, Until: h.Began})
+	}
+	if h.Expired != before.History.Expired && h.Expired > done {
+		notices = append(notices, Notice{Kind: Expired, Until: h.Expired})
+	}
+	for _, s := range now.Sources {
+		if s.Dropped != sourceOf(before, s.ID).Dropped && s.DroppedUntil > done {
+			notices = append(notices, Notice{Kind: Evicted, Until: s.DroppedUntil, Source: s})
+		}
+	}
+	return notices
+}
