@@ -112,7 +112,11 @@ func (f *Follower) Poll(yield func(Event) error) error {
 	if err != nil {
 		return err
 	}
-	err = f.reportMerged(h, s, count, f.recent.compare(attrs, before.Newest), yield)
+	changed := f.recent.compare(attrs, before.Newest)
+	if !f.head.History.Settings.On { // anybody may have changed them, and in any way
+		changed = nil
+	}
+	err = f.reportMerged(h, s, count, changed, yield)
 	f.live.trim(cachedNamesMax)
 	if err == nil && wasOn && !f.head.History.Settings.On {
 		return yield(Event{Notice: &Notice{Kind: Off}, Cursor: f.at})

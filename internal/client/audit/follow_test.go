@@ -136,6 +136,8 @@ func TestAFollowerSaysWhatItHasMissed(t *testing.T) {
 	f.sees("make /elsewhere")
 	s.follow("/d", &before).sees("", "! started", "! evicted desk", "made /d/b")
 
+	f.sees("write /d/b", "wrote /d/b") // now the follower has a listing of /d, which will be outdated
+	s.now += fsop.Hour
 	s.must(s.setting(false, 0, 1))
 	f.sees("mv /d/b /d/c", "! off")
 	f.sees("make /d/unseen")

@@ -115,7 +115,7 @@ func firstSteps(o *obedient) {
 	o.fail("bfsd restart").command("systemctl restart").with("bfsd-gateway", replica).obey()
 	o.do("bfsd wait")
 	o.fail("bfsd logs").command("journalctl").with("bfsd-gateway", replica).obey()
-	o.fail("bfsd logs").command("bfsd log").obey()
+	o.fail("bfsd logs").command("bfsd audit log").obey()
 	o.do("bfsd audit policy --off --yes; bfsd audit log 2>&1").command("bfsd audit policy --on").obey()
 	o.help("audit log").command("bfsd audit log --since").obey()
 	o.help("audit log").command("bfsd audit log --since --summary").obey()
