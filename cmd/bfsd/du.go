@@ -7,8 +7,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/dustin/go-humanize"
-
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/snapshots"
@@ -79,7 +77,7 @@ func (c duCmd) show(p *process, with snapshots.Ask) error {
 		if row.UID != nil {
 			name = countText(uint64(*row.UID))
 		}
-		table.Row(humanize.Comma(int64(row.Files)), terminal.Size(row.Live), terminal.Size(row.Held), name)
+		table.Row(row.Files, terminal.Size(row.Live), terminal.Size(row.Held), name)
 	}
 	return table.Flush()
 }

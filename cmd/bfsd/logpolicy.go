@@ -37,7 +37,7 @@ func (c logPolicyCmd) checkFlags() error {
 	s := fsop.HistorySettings{Days: fsop.HistoryDaysDefault}
 	c.change(&s)
 	if !s.Valid() {
-		return fmt.Errorf("the audit log keeps 1 to %d days, in %s to %s", fsop.HistoryDaysMax, terminal.Size(fsop.HistoryBytesMin), terminal.Size(fsop.HistoryBytesMax))
+		return fmt.Errorf("the audit log keeps 1 to %s, in %s to %s", terminal.Count(fsop.HistoryDaysMax, "day"), terminal.Size(fsop.HistoryBytesMin), terminal.Size(fsop.HistoryBytesMax))
 	}
 	return nil
 }

@@ -151,7 +151,7 @@ func (d *deployment) checkKey(m *member) {
 	m.ranWithKey = installed && m.runs()
 	withItsData := m.votes() && d.file.Epoch.Number > 0 && slices.Contains(m.host.said["replica"], m.name)
 	if m.secrets["key"] == nil && !installed && !withItsData {
-		replace := "bfsd key replace --member " + terminal.Quote(m.name)
+		replace := "bfsd key replace " + terminal.Quote(m.name)
 		if m.role == roleReplica {
 			replace = fmt.Sprintf("bfsd member replace %d --host HOST", m.id)
 		}
