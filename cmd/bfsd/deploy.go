@@ -17,13 +17,13 @@ type deployCmd struct {
 	Members   []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
 	Config    string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	DryRun    bool          `help:"Check the hosts, and print the plan."`
-	User      string        `placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
+	User      string        `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
 	Skip      []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
 	Program   []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
 	Yes       bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while ssh needs files on NFS."`
 	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore   bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
-	Overwrite bool          `help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed."`
+	Overwrite bool          `name:"force" aliases:"overwrite" help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed."`
 	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
 }
 

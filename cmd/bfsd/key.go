@@ -85,7 +85,7 @@ func (k keyOwner) Validate() error {
 type memberFlag string
 
 // BeforeApply is called by kong if the flag is given.
-func (memberFlag) BeforeApply(c *kong.Context) error {
+func (memberFlag) BeforeApply(c *kong.Context) error { //nolint:unparam // kong requires the result
 	c.Selected().Positional[0].Required = false
 	return nil
 }

@@ -75,12 +75,31 @@ func (o *Observer) Settled(ctx context.Context, timeout time.Duration) (*config.
 func (o *Observer) look(ctx context.Context, timeout time.Duration, ask func(*config.Cluster) Report) (*config.Cluster, Report) {
 	for {
 		cluster := o.epochs.Chain().Cluster()
+		await := o.refreshIfSlow(ctx, timeout)
 		report := ask(cluster)
-		if report.ahead() > 0 || report.up() < cluster.Quorum() {
+		refreshed := await()
+		if report.ahead() > 0 || (report.up() < cluster.Quorum() && !refreshed) {
 			_ = o.epochs.RefreshWithin(ctx, nil, timeout) // the report names replicas that are silent or ahead
 		}
 		if o.epochs.Chain().Epoch() == report.Epoch {
 			return cluster, report
 		}
+	}
+}
+
+// refreshIfSlow looks for changes of the replicas in the second half of a timeout, unless await is
+// called before. Silent replicas thus cost one timeout, not two. await reports whether it has looked.
+func (o *Observer) refreshIfSlow(ctx context.Context, timeout time.Duration) (await func() bool) {
+	done := make(chan struct{})
+	slow := time.AfterFunc(timeout/2, func() {
+		defer close(done)
+		_ = o.epochs.RefreshWithin(ctx, nil, timeout/2) // as in look
+	})
+	return func() bool {
+		if slow.Stop() {
+			return false
+		}
+		<-done
+		return true
 	}
 }

@@ -31,7 +31,7 @@ func (d *deployment) checkHost(m *member) {
 	}
 	if err := d.world.look(m); err != nil {
 		m.failed = true
-		d.object("%v: logging in: %v\n    ssh must reach the host, and the account (--user) must be root, or use sudo without a password", m, err)
+		d.object("%v: logging in: %v\n    ssh must reach the host, and the account (--ssh-user) must be root, or use sudo without a password", m, err)
 		return
 	}
 	if m.host.has("lacks") {

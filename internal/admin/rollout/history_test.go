@@ -197,7 +197,7 @@ func (w *model) obey(o Options) {
 			w.dirFault = ""
 		}
 		o.Pause = o.Pause || strings.Contains(said, "--pause")
-		o.Overwrite = o.Overwrite || strings.Contains(said, "add --overwrite")
+		o.Overwrite = o.Overwrite || strings.Contains(said, "add --force")
 		for _, advice := range advicePattern.FindAllStringSubmatch(said, -1) {
 			if host := w.hosts[advice[1]]; host != nil && host.fault != "" && !slices.Contains(o.Skip, advice[1]) {
 				o.Skip = append(o.Skip, advice[1])
@@ -221,7 +221,7 @@ func (w *model) restoreQuorum() error {
 	_, line, _ := strings.Cut(w.said, restoreAdvice)
 	line, _, _ = strings.Cut(line, "\n")
 	var o Options
-	flags := map[string]*bool{"--pause": &o.Pause, "--restore": &o.Restore, "--overwrite": &o.Overwrite}
+	flags := map[string]*bool{"--pause": &o.Pause, "--restore": &o.Restore, "--force": &o.Overwrite}
 	for word := range strings.FieldsSeq(strings.ReplaceAll(line, "--skip ", "--skip=")) {
 		if name, ok := strings.CutPrefix(word, "--skip="); ok {
 			o.Skip = append(o.Skip, name)

@@ -42,7 +42,7 @@ func (d *deployment) outage() string {
 	case v.Unknown():
 		return "This machine cannot resolve the replicas' names, so it cannot tell whether the file system is unavailable."
 	case !v.Serves():
-		return fmt.Sprintf("Warning: the file system is unavailable (healthy replicas: %d of %d).", v.Working, len(v.Replicas))
+		return fmt.Sprintf("Warning: the file system is unavailable (healthy replicas: %d of %d), so every mount stands still.", v.Working, len(v.Replicas))
 	case d.lastStepMayEndQuorum():
 		return fmt.Sprintf("Warning: if the last step has stopped %s, the file system is unavailable.", d.disturbed.name)
 	}
@@ -104,7 +104,7 @@ func (d *deployment) command(members, skip []string, pause bool) string {
 		args = append(args, "--program", path)
 	}
 	if d.User != "" {
-		args = append(args, "--user", d.User)
+		args = append(args, "--ssh-user", d.User)
 	}
 	if pause {
 		args = append(args, "--pause")
@@ -113,7 +113,7 @@ func (d *deployment) command(members, skip []string, pause bool) string {
 		args = append(args, "--restore")
 	}
 	if d.Overwrite {
-		args = append(args, "--overwrite")
+		args = append(args, "--force")
 	}
 	if d.Yes {
 		args = append(args, "--yes")

@@ -66,7 +66,7 @@ func TestAnInterruptedPauseBlamesNoHost(t *testing.T) {
 		}
 		w.deploySaying(Options{Pause: true},
 			"If this run ends early, resume it with: bfsd deploy --config cluster.toml --pause\nreplica-0 on r0.example: stopping",
-			"the file system is unavailable (healthy replicas: 2 of 4). "+restoreAdvice+" --pause\n")
+			"the file system is unavailable (healthy replicas: 2 of 4), so every mount stands still. "+restoreAdvice+" --pause\n")
 		if strings.Contains(w.said, "--skip") || strings.Contains(w.said, "got the signal") {
 			w.failf("it blames a sound host")
 		}
