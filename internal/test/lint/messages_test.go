@@ -45,7 +45,7 @@ var messageRules = []messageRule{
 	},
 	{
 		regexp.MustCompile(`bfsd (export|import|log|log-policy)($|[^-\w])|gateway add .*--(backup|operator)\b|` +
-			`key (make|replace) .*--member\b|--(seal|via|authority-passphrase-file)\b`),
+			`key (make|replace) .*--member\b|--(seal|via|overwrite|authority-passphrase-file)\b`),
 		product,
 		// These write comments into files that releases compare or sign.
 		[]string{"internal/admin/backup/clusterfile.go", "internal/admin/backup/manifest.go", "replica/config/cluster.go"},
