@@ -67,8 +67,8 @@ type cli struct {
 	Sim   simCmd   `cmd:"" group:"test" help:"Test simulated clusters under faults, each reproducible from a seed."`
 
 	// Earlier releases had these names.
-	Log       logCmd       `cmd:"" hidden:"" help:"The former name of bfsd audit log."`
-	LogPolicy logPolicyCmd `cmd:"" hidden:"" help:"The former name of bfsd audit policy."`
+	Log       logCmd       `cmd:"" hidden:"" help:"The older name of bfsd audit log."`
+	LogPolicy logPolicyCmd `cmd:"" hidden:"" help:"The older name of bfsd audit policy."`
 
 	Export backupCreateCmd `cmd:"" hidden:"" help:"The older name of bfsd backup create."`
 	Import importCmd       `cmd:"" hidden:"" help:"The older name of bfsd backup restore, and with --check of bfsd backup verify."`

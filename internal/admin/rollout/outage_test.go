@@ -43,7 +43,8 @@ func reachesCall(t *testing.T, o Options, call int, event func(*model) error) bo
 			w.importBackup()
 		}
 		w.onCall = func(string, string) error {
-			if calls++; calls != call {
+			calls++
+			if calls != call {
 				return nil
 			}
 			w.events++
