@@ -73,3 +73,12 @@ func typeOnTerminal(t *testing.T, dir, script, typed string, code int, want stri
 		t.Fatalf("%s, answered with %q: %v: %s", script, typed, err, out)
 	}
 }
+
+// Scripts of sites with home directories on NFS must deploy as before.
+func TestDeployOnlyWarnsAScriptOfARisk(t *testing.T) {
+	var errs strings.Builder
+	err := deployCmd{}.caution(&process{ctx: t.Context(), stderr: &errs}, "it may hang")
+	if err != nil || errs.String() != "bfsd: WARNING: it may hang\n" {
+		t.Errorf("%v: %s", err, &errs)
+	}
+}

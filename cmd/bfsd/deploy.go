@@ -23,7 +23,7 @@ type deployCmd struct {
 	Yes       bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while ssh needs files on NFS."`
 	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore   bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
-	Overwrite bool          `name:"force" aliases:"overwrite" help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed."`
+	Overwrite bool          `name:"force" aliases:"overwrite" help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed. Also allow --pause and --restore with a cluster directory on NFS."`
 	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
 }
 
@@ -49,6 +49,7 @@ func (c deployCmd) Run(p *process) error {
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
 		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Overwrite: c.Overwrite, Yes: c.Yes, Timeout: c.Timeout,
 		Out: p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
+		Caution: func(risk string) error { return c.caution(p, risk) },
 	})
 	if err != nil || c.DryRun {
 		return err
@@ -76,6 +77,15 @@ func (c deployCmd) confirm(p *process, effect string) error {
 		return nil
 	}
 	return exit.With(exit.Usage, errors.New("stopped before a step that needs your consent (--yes): "+effect))
+}
+
+// caution asks only a person: the risk may be none, and scripts must go on working.
+func (c deployCmd) caution(p *process, risk string) error {
+	if c.Yes || !p.attended() {
+		p.tell("WARNING: " + risk)
+		return nil
+	}
+	return p.confirm(risk)
 }
 
 // deployCommand is the command that other commands print as the next step.

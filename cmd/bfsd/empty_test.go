@@ -17,7 +17,7 @@ func TestEmptyValuesAreRefused(t *testing.T) {
 		"replica --id 0 --dir", "fsck --id 0 --dir", "doctor --id 0 --dir", "up --dir", "init --dir cluster --replace 1 --hosts",
 		"gateway --nfs", "gateway --netns", "plain --nfs", "quota set --default --max-files 9 --max-bytes", "quota set --default --max-bytes 1GiB --max-files",
 		"quota set --max-files 9 --dir", "quota set --max-files 9 --each", "quota show --dir",
-		"log --user", "log --gateway a --gateway", "gateway add", "gateway remove", "key replace --member", "key make --number 1 --out key --member",
+		"audit log --user", "audit log --front-end a --front-end", "gateway add", "gateway remove", "key replace --member", "key make --number 1 --out key --member",
 		"mirror --dir", "fsck --mirror", "fsck --mirror m --trust", "export --output backup --mirror", "export --output backup --mirror m --trust",
 	} {
 		args := strings.Fields(line)

@@ -72,7 +72,7 @@ func TestTheScriptTellsMovedDataAndAHomeOnNFS(t *testing.T) {
 	kit.Write(t, root+"/usr/local/bin/getent", "#!/bin/sh\necho ann:x:1:1::/home/ann:/bin/sh\n", 0o755)
 	kit.Write(t, root+"/proc/mounts", "a:/ /home nfs4 rw 0 0\n", 0o644)
 	w.edit(editShared)
-	w.deploySaying(Options{Pause: true, Confirm: errors.New}, "the home directory of r0.example")
+	w.deploySaying(Options{Pause: true, Caution: errors.New}, "the home directory of r0.example")
 
 	kit.Must(t, os.Rename(os.Getenv("DATA"), root+"/big"))
 	kit.Write(t, root+"/etc/bfsd/replica-0/started-0-01", `{"dir":"`+root+`/big"}`, 0o644)

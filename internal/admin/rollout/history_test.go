@@ -155,7 +155,7 @@ func (h history) underFaults(o Options) {
 // interrupt returns Ctrl-C during a call, which may take effect all the same.
 func (w *model) interrupt(takesEffect bool) func() error {
 	return func() error {
-		fmt.Fprintln(&w.log, "! Ctrl-C; the call takes effect:", takesEffect)
+		fmt.Fprintln(&w.log, "! Ctrl-C, and the call takes effect:", takesEffect)
 		w.kill()
 		if takesEffect {
 			return nil

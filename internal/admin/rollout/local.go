@@ -114,8 +114,8 @@ func (d *deployment) mayStopService() bool { return d.Pause || d.Restore }
 // run could end it. Nothing tells a mount of this cluster from one of another NFS server.
 func (d *deployment) checkDirectory() {
 	stopping := those(d.voters(), func(m *member) bool { return m.runs() && d.differs(m) })
-	if d.dirOnNFS && d.mayStopService() && len(stopping) > 0 {
-		d.object("the cluster directory is on NFS. If that is bfsd, it hangs while the replicas are stopped: move it to a local disk")
+	if d.dirOnNFS && d.mayStopService() && len(stopping) > 0 && !d.Overwrite {
+		d.object("the cluster directory is on NFS. If that is bfsd, it hangs while the replicas are stopped: move it to a local disk. If it is on another NFS server, add --force")
 	}
 }
 

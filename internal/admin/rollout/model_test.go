@@ -137,6 +137,9 @@ func (w *model) load(o Options) *deployment {
 	if o.Confirm == nil {
 		o.Confirm = func(string) error { return nil }
 	}
+	if o.Caution == nil {
+		o.Caution = func(string) error { return nil }
+	}
 	d := &deployment{Options: o, world: w, text: w.dir.file.text, file: w.dir.file.Cluster, modified: time.Now(), genesis: 1, ownName: "bfsd", programs: w.programs}
 	kit.Must(w.t, json.Unmarshal(w.dir.notes, &d.notes))
 	var err error

@@ -102,13 +102,23 @@ func TestAnOutageNeedsConsentIfSSHNeedsNFS(t *testing.T) {
 		withCluster(t, func(w *model) {
 			arrange(w)
 			w.edit(editOwn)
-			kit.Must(w.t, w.deploy(Options{Confirm: errors.New}))
+			kit.Must(w.t, w.deploy(Options{Caution: errors.New}))
 			w.edit(editShared)
-			w.deploySaying(Options{Pause: true, Confirm: errors.New}, fmt.Sprintf("needs files on NFS: %s.", needed))
+			w.deploySaying(Options{Pause: true, Caution: errors.New}, fmt.Sprintf("needs files on NFS: %s.", needed))
 			w.wantDeployed(0)
-			kit.Must(w.t, w.deploy(Options{Pause: true}))
+			kit.Must(w.t, w.deploy(Options{Pause: true, Confirm: errors.New})) // a script without --yes
 		})
 	}
+}
+
+func TestForceAllowsAnOutageWithADirectoryOnAnotherNFSServer(t *testing.T) {
+	withCluster(t, func(w *model) {
+		w.prepare = func(d *deployment) { d.dirOnNFS = true }
+		w.edit(editShared)
+		w.deploySaying(Options{Pause: true}, "add --force")
+		kit.Must(w.t, w.deploy(Options{Pause: true, Overwrite: true}))
+		w.wantDeployed(4)
+	})
 }
 
 func TestAFirstInstallationThatIsRefusedReportsNoOutage(t *testing.T) {

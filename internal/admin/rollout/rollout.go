@@ -43,6 +43,7 @@ type Options struct {
 
 	Out     io.Writer
 	Confirm func(effect string) error // before a step that cannot be undone
+	Caution func(risk string) error   // like Confirm, but a script is only warned
 }
 
 // deployment is the state of one run. It reaches disks and machines only through world.
