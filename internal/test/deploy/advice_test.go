@@ -65,7 +65,7 @@ func outage(o *obedient) {
 	}
 	o.created.command("bfsd replica").fail()
 	o.do("cmp /etc/bfsd/cluster.toml /root/before.toml; ! find /etc/bfsd /root/cluster -name store | grep .")
-	o.help("import").command("bfsd export --stopped").and("0 --dir /var/lib/bfsd/replica-0 --output /root/stopped.tar").do()
+	o.help("backup verify").command("bfsd backup create --stopped").and("0 --dir /var/lib/bfsd/replica-0 --output /root/stopped.tar").do()
 	o.do("tar -xOf /root/stopped.tar bfsd-backup/files/home/precious | grep 'the only copy'")
 
 	o.fail("bfsd doctor" + installed).command("systemctl start").do()
@@ -117,11 +117,15 @@ func firstSteps(o *obedient) {
 	o.fail("bfsd logs").command("journalctl").with("bfsd-gateway", replica).obey()
 	o.fail("bfsd logs").command("bfsd audit log").obey()
 	o.do("bfsd audit policy --off --yes; bfsd audit log 2>&1").command("bfsd audit policy --on").obey()
+	o.source().command("bfsd audit policy").obey()
+	followChange(o, o.fail("bfsd watch").command("bfsd audit log --follow").with("PATH", "/home"), "/home/watched")
+	followChange(o, o.help("audit log").command("bfsd audit log --follow --json").with("/projects/site", "/home"), "/home/piped")
 	o.help("audit log").command("bfsd audit log --since").obey()
 	o.help("audit log").command("bfsd audit log --since --summary").obey()
 	busiest := o.source().command("bfsd top").with("%s", "cluster.toml").obey()
 	busiest.command("bfsd audit log --since --summary").obey()
 	busiest.command("bfsd lock list").obey()
+	o.help("completion").command("bfsd completion").and("bash >/root/completion; source /root/completion; complete -p bfsd").obey()
 	o.fail("bfsd health").command("bfsd doctor").obey()
 	lists := o.fail("bfsd list")
 	lists.command("bfsd status").obey()
@@ -139,6 +143,16 @@ func firstSteps(o *obedient) {
 	kit.Must(o.t, err)
 	kit.Must(o.t, single.Save(filepath.Join(o.hosts[obedientHost].files, "root/single.toml")))
 	o.fail("bfsd doctor --config /root/single.toml").command("bfsd init --hosts").with("DIR", "/root/four").obey()
+}
+
+// followChange types a command that prints changes until it is ended, and makes one.
+func followChange(o *obedient, c typed, file string) {
+	o.t.Helper()
+	stop := c.and("--since 1h").background() // the change may come before the command has started
+	o.write(file, "new")
+	o.await("grep " + file + " /root/server.log")
+	stop()
+	o.write(file, "")
 }
 
 func snapshotAdvice(o *obedient) {
@@ -183,24 +197,30 @@ func fullRestore(o *obedient) {
 
 func backupAdvice(o *obedient) {
 	const archive = "/root/backup.tar"
-	o.created.command("bfsd export --output").with("FILE", archive).obey()
-	o.help("import").command("bfsd import --check").with("FILE", archive).obey()
+	o.created.command("bfsd backup create --output").with("FILE", archive).obey()
+	o.fail("bfsd verify").command("bfsd backup verify").with("FILE", archive).obey()
 	o.do("mkdir /root/unpacked")
-	o.help("export").command("tar").with("FILE", archive, "DIR", "/root/unpacked").obey()
+	o.help("backup create").command("tar").with("FILE", archive, "DIR", "/root/unpacked").obey()
 	o.do("grep 'the only copy' /root/unpacked/home/precious")
-	o.source().command("bfsd backup verify --trust").and("cluster.toml " + archive).obey()
+	examples := o.help("backup")
+	examples.command("bfsd backup create --output").obey()
+	examples.command("bfsd backup verify --trust").obey()
+	examples.command("bfsd backup restore --hosts --trust").with("new", "/root/new").obey()
+	o.source().command("bfsd backup restore --trust").and("cluster.toml " + archive + " --dir /root/trusted --hosts a,b,c,d").obey()
 	o.do("zstd --long=31 <" + archive + " >/root/long.zst")
-	long := o.fail("bfsd import --check /root/long.zst")
+	long := o.fail("bfsd backup verify /root/long.zst")
 	long.command("zstd").with("FILE", "/root/long.zst").and(long.command("bfsd backup verify").line).obey()
 	o.do("bfsd snapshot create one-1")
 	o.source().command("bfsd backup create --snapshot").and("one-1 --output /root/one.tar").obey()
 
-	o.help("export").command("bfsd mirror").and("--dir /root/mirror").obey()
+	examples.command("bfsd mirror").and("--dir /root/mirror").obey()
 	o.source().command("bfsd mirror --verify").and("--dir /root/mirror").obey()
-	o.help("mirror").command("bfsd fsck --mirror").with("DIR", "/root/mirror").obey()
-	o.help("mirror").command("bfsd export --mirror").with("DIR", "/root/mirror").and("--output /root/mirror.tar").obey()
+	examples = o.help("mirror")
+	examples.command("bfsd backup verify").with("DIR", "/root/mirror").obey()
+	examples.command("bfsd backup restore").with("DIR", "/root/mirror").and("--dir /root/mirrored --hosts a,b,c,d").obey()
+	examples.command("bfsd backup create --mirror").with("DIR", "/root/mirror").and("--output /root/mirror.tar").obey()
 
-	restore := o.fail("bfsd restore").command("bfsd import --hosts").with("FILE", "/root/mirror.tar", "A,B,C,D", "127.0.0.2,127.0.0.2,127.0.0.2,127.0.0.2")
+	restore := o.fail("bfsd restore").command("bfsd backup restore --hosts").with("FILE", "/root/mirror.tar", "A,B,C,D", "127.0.0.2,127.0.0.2,127.0.0.2,127.0.0.2")
 	restore.with("DIR", "/root/cluster").fail()
 	stop := restore.with("DIR", "/root/restored").obey().command("bfsd up").and("--nfs 127.0.0.2:12049").start()
 	o.through("127.0.0.2:12049")
@@ -222,13 +242,16 @@ func limitAdvice(o *obedient) {
 	o.do(`printf '[[export]]\npath = "/home"\nfront_ends = ["gateway"]\n' >> policy.toml`)
 	examples.command("bfsd export-policy set").obey()
 
-	o.do("bfsd quota show").command("bfsd quota set").and("--default").fail().command("bfsd quota set --bytes --default").obey()
+	unlimited := o.do("bfsd quota show").command("bfsd quota set").and("--default")
+	_, advice, _ := strings.Cut(unlimited.fail().text, ": add ")
+	limit, _, _ := strings.Cut(advice, ",")
+	unlimited.and(limit).obey()
 	examples = o.help("quota")
-	examples.command("bfsd quota set --bytes --default --files").obey()
-	examples.command("bfsd quota set --bytes --user").obey()
-	examples.command("bfsd quota set --bytes --export").obey()
-	examples.command("bfsd quota set --bytes").with("/projects/x", "/home").obey()
-	examples.command("bfsd quota set --bytes --each").with("/volumes", "/home").obey()
+	examples.command("bfsd quota set --default --max-bytes --max-files").obey()
+	examples.command("bfsd quota set --max-bytes --user").obey()
+	examples.command("bfsd quota set --export --max-bytes").obey()
+	examples.command("bfsd quota set --max-bytes").with("/projects/x", "/home").obey()
+	examples.command("bfsd quota set --each --max-bytes").with("/volumes", "/home").obey()
 }
 
 func tlsAdvice(o *obedient) {
@@ -240,6 +263,7 @@ func tlsAdvice(o *obedient) {
 	found := o.do("bfsd doctor | tee /root/found; grep -q 'ok .*TLS of replica-1' /root/found")
 	found.command("bfsd machine add --export --front-end").with("NAME", "desk", "PATH", "/", "GATEWAY", "gateway").obey()
 	o.do("! bfsd status | grep 'machines with certificates may mount'")
+	o.help("machine remove").command("bfsd machine list").and("| grep desk").obey()
 	o.source().command("bfsd machine remove").and("desk").obey()
 }
 
@@ -253,17 +277,23 @@ func keyAdvice(o *obedient) {
 	o.fail(run.line + " --netns none").command("ip netns list").obey()
 
 	examples := o.help("key")
-	made := examples.command("bfsd key make --member --number --out").with("100", "103").obey()
-	made.command("bfsd key replace --member --number --public").obey()
-	o.fail("bfsd key replace --member nobody").command("bfsd key show").obey()
-	examples.command("bfsd key replace --member").with("100", "103").obey()
-	o.fail("bfsd doctor --key cluster.toml").command("bfsd key replace").and("--member laptop").obey()
-	made = o.help("key replace").command("bfsd key make").and("--member 103 --number 4 --out key.4").obey()
+	made := examples.command("bfsd key make --number --output").with("desk", "laptop").obey()
+	made.command("bfsd key replace --number --public").obey()
+	o.fail("bfsd key replace nobody").command("bfsd key show").obey()
+	examples.command("bfsd key replace").and("laptop").obey()
+	o.fail("bfsd doctor --key cluster.toml").command("bfsd key replace").and("laptop").obey()
+	made = o.help("key replace").command("bfsd key make").and("103 --number 4 --output key.4").obey()
 	_, public, _ := strings.Cut(strings.TrimSpace(made.text), "--public ")
-	examples.command("bfsd key replace --public").and(public + " --member 103 --number 4").obey()
+	examples.command("bfsd key replace --public").and(public + " 103 --number 4").obey()
 	o.fail("bfsd remove").command("bfsd gateway remove").with("NAME", "laptop").obey()
-	o.source().command("bfsd backup add-key").with("add-key backup", "add-key offsite", "%s", "cluster.toml").obey()
-	o.fail("bfsd gateway --key backup-101/key").command("bfsd export").and("--output /root/again.tar").obey()
+	added = o.source().command("bfsd backup add-key").with("add-key backup", "add-key offsite", "%s", "cluster.toml").obey()
+	added.command("bfsd backup create --output").with("--key key", "--key backup-104/key", "FILE", "/root/offsite.tar").obey()
+	o.fail("bfsd gateway --key backup-101/key")
+	o.help("backup verify").command("bfsd backup create").and("--key backup-101/key --output /root/again.tar").obey()
+
+	added = o.fail("bfsd add").command("bfsd operator add").with("NAME", "deputy").obey()
+	added.command("bfsd operator list").with("--key key", "--key operator-105/key").obey()
+	o.fail("bfsd remove").command("bfsd operator remove").with("NAME", "deputy").obey()
 }
 
 func lostKey(o *obedient) {
@@ -281,7 +311,7 @@ func lostKey(o *obedient) {
 }
 
 func lostMachine(o *obedient) {
-	o.help("member replace").command("bfsd member make-key").and("--out /root/join.key").obey()
+	o.help("member replace").command("bfsd member make-key").and("--output /root/join.key").obey()
 	o.fail("bfsd replica --id 4").command("bfsd member grow").and("--hosts 10.99.0.16,10.99.0.17,10.99.0.18 --prepare").obey()
 	move := o.source().command("bfsd member move").and("--hosts 10.99.0.16,10.99.0.17,10.99.0.18,10.99.0.19 --prepare")
 	move.fail().command("bfsd member cancel").obey()

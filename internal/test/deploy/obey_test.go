@@ -260,8 +260,15 @@ func (c typed) fail() message {
 // start types the command of a server, and returns how to end it.
 func (c typed) start() (stop func()) {
 	c.o.t.Helper()
-	pid := strings.TrimSpace(c.o.do(": >/root/server.log; " + c.line + " >/root/server.log 2>&1 </dev/null & echo $!").text)
+	stop = c.background()
 	c.o.await("grep -x ready /root/server.log || ! cat /root/server.log")
+	return stop
+}
+
+// background types a command that runs until it is ended. Its output goes to /root/server.log.
+func (c typed) background() (stop func()) {
+	c.o.t.Helper()
+	pid := strings.TrimSpace(c.o.do(": >/root/server.log; " + c.line + " >/root/server.log 2>&1 </dev/null & echo $!").text)
 	return func() {
 		c.o.t.Helper()
 		c.o.do("kill " + pid)

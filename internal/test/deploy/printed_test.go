@@ -34,6 +34,7 @@ var notTyped = map[string]string{
 	"ulimit":           "may exceed the hard limit of the machine that runs the test",
 	"dmesg":            "only reads, and needs a real machine",
 	"systemctl status": "as dmesg",
+	"systemctl edit":   "opens an editor: the histories of internal/admin/rollout follow this advice in their model",
 	"smartctl":         "as dmesg",
 	"timedatectl":      "as dmesg",
 }

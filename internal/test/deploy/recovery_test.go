@@ -94,10 +94,10 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	r.do("grep '^wrong .*/root/lost/cluster.toml is outdated: its operator 102' /root/said")
 
 	r.do("bfsd deploy")
-	r.fail("bfsd deploy --overwrite --config /root/lost/cluster.toml")
+	r.fail("bfsd deploy --force --config /root/lost/cluster.toml")
 	r.fail("ssh a.example 'touch bfsd/cluster.toml; bfsd/install replica 0' 2>/root/said")
 	r.do("grep 'from before a rescue' /root/said; ssh a.example cat /etc/bfsd/cluster.toml | cmp - cluster.toml")
-	r.do("bfsd key replace --member desk")
+	r.do("bfsd key replace desk")
 	r.do("bfsd gateway remove desk")
 	r.await("bfsd status >/root/said && ! grep 'outdated keys' /root/said")
 	r.do("bfsd doctor")
@@ -112,7 +112,7 @@ func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
 	r := newObedient(t)
 	r.do("bfsd wait")
 	r.do("cp cluster.toml old.toml")
-	r.do("bfsd gateway add second --operator")
+	r.do("bfsd operator add second")
 	r.do("cp cluster.toml ../bfsd")
 	r.do("for i in 0 1 2; do ../bfsd/install replica $i; bfsd wait; done")
 	r.await("bfsd doctor --config old.toml >/root/said; grep 'would drop the operators 103' /root/said")
@@ -322,7 +322,7 @@ func (r *rescuer) threeSetAside() {
 
 	const old = " $i --config /etc/bfsd/cluster.toml --dir $(cat old)"
 	r.at("bfsd fsck --id"+old, 1, 2, 3)
-	r.at("bfsd export --output - --stopped"+old+" | tar -t | grep home/recent", 1, 2, 3)
+	r.at("bfsd backup create --output - --stopped"+old+" | tar -t | grep home/recent", 1, 2, 3)
 
 	r.types(r.next("Too many stores were set aside"), "2:c.example", "2:c.example 3:d.example")
 	r.at("rm -rf $data/store.old-* $data/store/store.old-*", 1, 2, 3)
@@ -347,7 +347,7 @@ func (r *rescuer) fullFiles() {
 }
 
 func (r *rescuer) lostFiles() {
-	r.do("bfsd snapshot create good; bfsd export --output last.tar")
+	r.do("bfsd snapshot create good; bfsd backup create --output last.tar")
 	before := maps.Clone(r.files)
 	r.write("/home/alice", "")
 	r.write("/home/ransom", "pay")
@@ -364,8 +364,8 @@ func (r *rescuer) lostFiles() {
 
 // lostOperator loses the whole directory to a thief, while replica 0 lies about its files.
 func (r *rescuer) lostOperator() {
-	r.do("mv /root/cluster /root/lost; mkdir /root/cluster; cd /root/lost; bfsd gateway add spy; bfsd gateway add boss --operator")
-	r.do("cd /root/lost; bfsd key replace --member laptop; bfsd key replace --member operator")
+	r.do("mv /root/cluster /root/lost; mkdir /root/cluster; cd /root/lost; bfsd gateway add spy; bfsd operator add boss")
+	r.do("cd /root/lost; bfsd key replace laptop; bfsd key replace operator")
 	r.do("cd /root/lost; bfsd member replace 2 --host e.example --prepare --key operator-102/key")
 	begin, finish := r.next("The operator's key is lost"), r.next("The operator's key is lost")
 	r.do("scp /root/lost/cluster.toml a.example:/etc/bfsd/")
@@ -435,7 +435,7 @@ func (r *rescuer) lostQuorum() {
 	r.loseStores(1, 2, 3)
 	save := r.next("Too few replicas can come back")
 	r.typesOnce(save)
-	r.fail(r.script(save, "bfsd export", "false")) // the last disk has died, and the archive must stay
+	r.fail(r.script(save, "bfsd backup create", "false")) // the last disk has died, and the archive must stay
 	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar")
 	r.startImported()
 }
