@@ -78,3 +78,13 @@ func TestTheScriptTellsMovedDataAndAHomeOnNFS(t *testing.T) {
 	kit.Write(t, root+"/etc/bfsd/replica-0/started-0-01", `{"dir":"`+root+`/big"}`, 0o644)
 	w.deploySaying(Options{Pause: true}, "nothing was changed", "its data is in /big,")
 }
+
+// systemctl edit --full bfsd-replica@0 makes such a unit. It outranks the shipped one, and stays.
+func TestAReplicasOwnUnitMayNameItsMovedData(t *testing.T) {
+	w, root := newTwin(t, "replica-0", "/var/lib/bfsd/replica-0")
+	kit.Must(t, os.Rename(os.Getenv("DATA"), root+"/big"))
+	kit.Write(t, root+"/etc/bfsd/replica-0/started-0-01", `{"dir":"`+root+`/big"}`, 0o644)
+	kit.Write(t, root+"/etc/systemd/system/bfsd-replica@0.service", movedUnit(), 0o644)
+	w.edit(editShared)
+	w.deploySaying(Options{Pause: true, DryRun: true}, "result: <nil>")
+}
