@@ -86,7 +86,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	default:
 		path = filepath.Join(clusterdir.Client(filepath.Dir(options.Config), &cluster.Clients[i]), "key")
 	}
-	unlock, err := lockKey(path)
+	unlock, err := lockKey(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +108,8 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	return o, nil
 }
 
-func lockKey(path string) (unlock func(), err error) {
-	return clusterdir.LockKey(path, "operator's", "bfsd member, bfsd export-policy or bfsd key")
+func lockKey(ctx context.Context, path string) (unlock func(), err error) {
+	return clusterdir.LockKey(ctx, path, "operator's", "bfsd command")
 }
 
 // Close ends the connection.
@@ -134,15 +134,15 @@ func (o *Operator) connect(identity auth.Identity) (err error) {
 		return err
 	}
 	o.self = epoch.Operator{ID: wire.ClientID(identity.Principal.ID), Key: identity.Key.Public()}
-	c, err := o.dialReplicas()
+	c, err := o.dialReplicas(o.keys)
 	if err == nil {
 		o.client = c
 	}
 	return err
 }
 
-func (o *Operator) dialReplicas() (*client.Client, error) {
-	return client.DialWith(o.Cluster, o.keys, client.DialOptions{Log: o.connectionLog(), Network: o.options.Dial, Epochs: o.epochs})
+func (o *Operator) dialReplicas(keys *auth.Keyring) (*client.Client, error) {
+	return client.DialWith(o.Cluster, keys, client.DialOptions{Log: o.connectionLog(), Network: o.options.Dial, Epochs: o.epochs})
 }
 
 // sign signs an order; each kind of order has its own domain.

@@ -1,12 +1,15 @@
 package operator
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/replica/auth"
 )
 
 // keyPause is how long a key that was given away is left to the others.
@@ -18,6 +21,8 @@ const keyPause = time.Second
 func (o *Operator) ShareKey() {
 	ctx, cancel := context.WithCancel(o.ctx)
 	s := &sharedKey{current: make(chan group), cancel: cancel, ended: make(chan struct{})}
+	s.keys = o.keys
+	s.keyText, _ = os.ReadFile(o.keyFile) // after an error, redial reads the key again
 	first := o.client
 	unlock := o.unlockKey
 	o.client = s
@@ -35,6 +40,9 @@ type sharedKey struct {
 	cancel  func()
 	ended   chan struct{}
 	err     error // why run has ended; valid once ended is closed
+
+	keys    *auth.Keyring
+	keyText []byte // of the file that keys came from
 }
 
 func (s *sharedKey) run(ctx context.Context, o *Operator, connection group, unlock func()) error {
@@ -46,12 +54,33 @@ func (s *sharedKey) run(ctx context.Context, o *Operator, connection group, unlo
 		if err != nil {
 			return err
 		}
-		connection, err = o.dialReplicas()
+		connection, err = s.redial(o)
 		if err != nil {
 			unlock()
 			return err
 		}
 	}
+}
+
+// redial connects again. The command that had the key may have replaced it. An unchanged file is not
+// opened again, which is slow if it is encrypted.
+func (s *sharedKey) redial(o *Operator) (group, error) {
+	text, err := os.ReadFile(o.keyFile)
+	if err != nil {
+		return nil, err
+	}
+	if !bytes.Equal(text, s.keyText) {
+		identity, err := o.options.ReadKey(o.keyFile)
+		if err != nil {
+			return nil, err
+		}
+		s.keys, err = o.Cluster.Keyring(identity)
+		if err != nil {
+			return nil, err
+		}
+		s.keyText = text
+	}
+	return o.dialReplicas(s.keys)
 }
 
 // offer lets calls use a connection until another process wants the key, and then closes it.
@@ -78,7 +107,7 @@ func (o *Operator) retakeKey(ctx context.Context) (unlock func(), err error) {
 			return nil, ctx.Err()
 		case <-time.After(keyPause):
 		}
-		unlock, err = lockKey(o.keyFile)
+		unlock, err = lockKey(ctx, o.keyFile)
 		if !errors.Is(err, clusterdir.ErrKeyBusy) {
 			return unlock, err
 		}

@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -19,14 +20,23 @@ const (
 	keyRetry      = 20 * time.Millisecond
 )
 
+// openKeyDir follows symbolic links, so that all who use one key file meet in one directory.
+func openKeyDir(path string) (*os.File, error) {
+	path, err := filepath.EvalSymlinks(path)
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(filepath.Dir(path))
+}
+
 // awaitKey asks the holder of a key to give way, and tries for keyWait to lock it.
-func awaitKey(path string) (release func(), locked bool) {
-	dir, err := os.Open(filepath.Dir(path))
+func awaitKey(ctx context.Context, path string) (release func(), locked bool) {
+	dir, err := openKeyDir(path)
 	if err != nil {
 		return nil, false
 	}
 	defer dir.Close()
-	for began := time.Now(); time.Since(began) < keyWait; {
+	for began := time.Now(); time.Since(began) < keyWait && ctx.Err() == nil; {
 		_ = unix.Flock(int(dir.Fd()), unix.LOCK_SH|unix.LOCK_NB) // fails while the holder looks
 		time.Sleep(keyRetry)
 		f, err := os.Open(path)
@@ -43,7 +53,7 @@ func awaitKey(path string) (release func(), locked bool) {
 
 // KeyWanted reports whether another process waits for a key, or for one in the same directory.
 func KeyWanted(path string) bool {
-	dir, err := os.Open(filepath.Dir(path))
+	dir, err := openKeyDir(path)
 	if err != nil {
 		return false
 	}

@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,7 +117,7 @@ func InUse(dir string) bool {
 var ErrKeyBusy = errors.New("uses this key; wait until it ends, or use another key")
 
 // LockKey locks a key for this process: if two processes use one, the replicas keep only the newer link.
-func LockKey(path, what, user string) (release func(), err error) {
+func LockKey(ctx context.Context, path, what, user string) (release func(), err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("opening the %s key: %w; --key FILE says where it is", what, err)
@@ -128,7 +129,10 @@ func LockKey(path, what, user string) (release func(), err error) {
 	if !busy {
 		return release, nil
 	}
-	release, locked := awaitKey(path)
+	release, locked := awaitKey(ctx, path)
+	if !locked && ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	if !locked {
 		return nil, fmt.Errorf("locking %s: another %s %w", path, user, ErrKeyBusy)
 	}
