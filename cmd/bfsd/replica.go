@@ -34,7 +34,7 @@ type replicaCmd struct {
 }
 
 type keyFlags struct {
-	Key            string `placeholder:"FILE" help:"The private key of the member that runs or signs this. A gateway needs it. The default is the file key in the data directory of a replica, or in the directory of an operator or backup beside cluster.toml."`
+	Key            string `placeholder:"FILE" help:"The private key file to act with. A gateway, and any operator but the first, must give it (default: the first operator's or backup's, in its directory beside cluster.toml; for a replica, the one in its data directory)."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 }
 
