@@ -38,7 +38,7 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 	// If the replicas do not know the member, RemoveClient fails, or finishes an interrupted removal.
 	m := findMember(members, c.Member)
 	if m != nil {
-		if err := c.approve(p, m, role); err != nil {
+		if err := c.approve(p, o, m, role); err != nil {
 			return err
 		}
 	}
@@ -54,10 +54,13 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 }
 
 // approve fails if the member has another role, or if the user wants to keep it.
-func (c removeClientFlags) approve(p *process, m *operator.Member, role string) error {
+func (c removeClientFlags) approve(p *process, o *operator.Operator, m *operator.Member, role string) error {
 	who := fmt.Sprintf("%s (%s %d)", terminal.Printable(m.Name), strings.Join(m.Roles, " and "), m.ID)
 	if !hasRole(m, role) {
 		return exit.With(exit.Usage, fmt.Errorf("%s is no %s, so nothing was changed; bfsd gateway list shows each member's role", who, role))
+	}
+	if o.Is(m.ID) { // RemoveClient refuses
+		return nil
 	}
 	return c.ask(p, "This revokes the key of "+who+" for good.")
 }

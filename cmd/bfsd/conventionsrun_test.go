@@ -114,6 +114,23 @@ func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
 	}
 }
 
+func TestNobodyIsAskedAboutAChangeThatIsRefused(t *testing.T) {
+	tier.Check(t)
+	bfsd := newSampleCluster(t)
+	for _, c := range []struct {
+		line string
+		code int
+		want string
+	}{
+		{"key replace typo", exit.Usage, "typo: no gateway, backup key or operator has that number or name"},
+		{"key replace replica-1", exit.Usage, "is a replica"},
+		{"operator remove operator", exit.Failure, "cannot remove itself"},
+		{"machine remove typo", exit.Failure, "bfsd machine list"},
+	} {
+		t.Run(c.line, func(t *testing.T) { typeOnTerminal(t, ".", bfsd+" "+c.line, "n\n", c.code, c.want) })
+	}
+}
+
 func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 	tier.Check(t)
 	newSampleCluster(t)
@@ -122,7 +139,8 @@ func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 		code int
 		want string
 	}{
-		{"operator list --key operator-105/key", exit.OK, "MEMBER NAME ROLE 102 operator operator 105 bob operator$"},
+		{"operator list --key operator-105/key", exit.OK, "MEMBER NAME ROLE 102( operator){2} 105 bob operator$"},
+		{"operator add bob", exit.OK, "Each command acts as bob only with that --key"},
 		{"backup create --key backup-106/key --output second.tar", exit.OK, "signed by"},
 		{"machine list", exit.OK, "^NAME ACCESS SQUASH FRONT ENDS EXPORT kiosk read-only none gateway /$"},
 		{"operator remove desk", exit.Usage, `desk \(gateway 104\) is no operator, so nothing was changed`},

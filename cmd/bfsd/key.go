@@ -147,10 +147,10 @@ func (c keyReplaceCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	if err := c.ask(p, "This revokes the present key of "+terminal.Quote(c.member())+" at once. It cannot work until it has the new one."); err != nil {
-		return err
-	}
 	r := &operator.Replacement{Member: c.member(), Public: c.Public, Number: c.Number, Passphrase: passphrase}
+	r.Approve = func() error {
+		return c.ask(p, "This revokes the present key of "+terminal.Quote(r.Client.Name)+" at once. It cannot work until it has the new one.")
+	}
 	if err := o.ReplaceKey(r); err != nil {
 		return err
 	}

@@ -121,6 +121,9 @@ func (machineRemoveCmd) Help() string {
 }
 
 func (c machineRemoveCmd) operate(p *process, o *operator.Operator) error {
+	if err := o.CheckMachine(c.Name); err != nil {
+		return err
+	}
 	if err := c.ask(p, "This revokes "+terminal.Quote(c.Name)+" at once. Its mounts fail, and lose what they have not written yet."); err != nil {
 		return err
 	}

@@ -36,8 +36,11 @@ func Client(cluster *config.Cluster, text string) (*config.Client, error) {
 		}
 		return nil, exit.With(exit.Usage, fmt.Errorf("%s is a replica; replace its key with bfsd member rotate-keys, bfsd member replace or bfsd init --replace %d", text, id))
 	}
-	return nil, exit.With(exit.Usage, fmt.Errorf("%s: no [[client]] of cluster.toml has that number or name; bfsd key show lists them", text))
+	return nil, exit.With(exit.Usage, fmt.Errorf("%s: no gateway, backup key or operator has that number or name; bfsd key show lists them", text))
 }
+
+// Is reports whether a client is this operator.
+func (o *Operator) Is(id wire.ClientID) bool { return principal(id) == o.keys.Self() }
 
 func principal(id wire.ClientID) wire.Principal {
 	return wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
@@ -181,7 +184,7 @@ func (o *Operator) RemoveClient(text string) (removed config.Client, err error) 
 	if err != nil {
 		return removed, err
 	}
-	if c.ID == wire.ClientID(o.keys.Self().ID) {
+	if o.Is(c.ID) {
 		return removed, errors.New("an operator cannot remove itself: use another operator's key (--key)")
 	}
 	removed = *c

@@ -23,6 +23,7 @@ type Replacement struct {
 	Public     *auth.PublicKey // the key, if it was made elsewhere; else a key is made here
 	Number     uint32          // with Public: its number
 	Passphrase []byte          // seals the new key file; nil: as the old one is
+	Approve    func() error    // has the last word, once the member is known; may be nil
 
 	// The result.
 	Client *config.Client // with its new key
@@ -39,6 +40,11 @@ func (o *Operator) ReplaceKey(r *Replacement) (err error) {
 	}
 	if r.Client, err = Client(o.Cluster, r.Member); err != nil {
 		return err
+	}
+	if r.Approve != nil {
+		if err := r.Approve(); err != nil {
+			return err
+		}
 	}
 	r.Home = o.home(r.Client)
 	k := &keyReplacement{Replacement: r, operator: o, who: principal(r.Client.ID), next: filepath.Join(r.Home, "key.next")}
