@@ -124,7 +124,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("a request's messages as in the paper's figure 1", `/^[1-4] 3 9 12 4$/.test(`+arrows+`)`)
 	b.await("throughput and latency over time", `["throughput", "latency", "calls", "times"].every(id => document.querySelector("#" + id + " polyline")?.points.length > 3)`)
 
-	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files; .* in \d+ snapshots$/.test(document.querySelector("#room").innerText)`)
+	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files and directories; .* in \d+ snapshots$/.test(document.querySelector("#room").innerText)`)
 
 	b.await("the hosts", fmt.Sprintf(`[...document.querySelectorAll("#replicas .host")].filter(c => c.innerText.startsWith(%q)).length === 4`, s.Host()))
 	b.await("the gateway", fmt.Sprintf(`/^gateway\tconnected\t.+\t%s\tits own machine\t0 1 2 3/.test(document.querySelector("#gateways").innerText)`, front))

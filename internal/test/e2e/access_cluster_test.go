@@ -236,18 +236,18 @@ func (c *administered) certifyHub(command string) {
 	c.trustOwnAuthority()
 }
 
-// restoreBackup goes on with a new cluster, as bfsd import advises.
+// restoreBackup goes on with a new cluster, as bfsd backup restore advises.
 func (c *administered) restoreBackup() string {
 	archive, authority := filepath.Join(c.T.TempDir(), "backup.tar"), c.authority()
 	machines, err := filepath.Glob(filepath.Join(c.dir, "machine-*"))
 	c.must(err)
-	c.bfsd("export --output", archive)
+	c.bfsd("backup create --output", archive)
 	c.gateway.Stop()
 	for _, r := range c.file().Replicas {
 		c.members[r.Peer].Kill()
 	}
 	c.dir = filepath.Join(c.T.TempDir(), "restored")
-	said := c.Run(append([]string{"import", archive, "--gateways", "hub,third"}, c.Placement(c.dir)...)...)
+	said := c.Run(append([]string{"backup", "restore", archive, "--gateways", "hub,third"}, c.Placement(c.dir)...)...)
 	kit.Output(c.T, exec.Command("cp", "-a", authority, c.authority()))
 	kit.Output(c.T, exec.Command("cp", append([]string{"-a", "-t", c.dir}, machines...)...))
 	for _, r := range c.file().Replicas {

@@ -94,6 +94,18 @@ var accessCommands = []accessCommand{
 		changes: accessFacts{"client gateway": ""},
 		undo:    typed("gateway add gateway"),
 	},
+	{name: "operator add", do: typed("operator add deputy"), says: []string{"accept", "deputy"}, changes: accessFacts{"client deputy": "accepted"}},
+	{
+		name: "operator remove", do: typed("operator remove deputy"), says: []string{"refuse", "deputy"},
+		changes: accessFacts{"client deputy": ""},
+		again:   func(c *administered) string { return c.exits(2, "operator remove deputy") },
+	},
+	{name: "backup add-key", do: typed("backup add-key tape"), says: []string{"accept", "tape"}, changes: accessFacts{"client tape": "accepted"}},
+	{
+		name: "backup remove-key", do: typed("backup remove-key tape"), says: []string{"refuse", "tape"},
+		changes: accessFacts{"client tape": ""},
+		again:   func(c *administered) string { return c.exits(2, "backup remove-key tape") },
+	},
 	{name: "key replace", says: []string{"hub " + needsCertificate}, do: (*administered).rebuildHub},
 	{name: "key make", says: []string{"has key number"}, do: func(c *administered) string {
 		key := filepath.Join(c.T.TempDir(), "key")
@@ -115,15 +127,15 @@ var accessCommands = []accessCommand{
 		name: "member replace", do: changeMembers("replace 3 --host " + spareHost),
 		changes: accessFacts{"TLS of replica-3": "waits"},
 	},
-	{name: "import", do: (*administered).restoreBackup, says: []string{"revoked since", "lap", "own"}},
+	{name: "backup restore", do: (*administered).restoreBackup, says: []string{"revoked since", "lap", "own"}},
 }
 
 // otherCommands change no key, certificate or policy of a cluster that exists.
 var otherCommands = []string{
-	"up", "replica", "gateway run", "gateway list", "status", "doctor", "wait", "fsck", "version", "export", "mirror", "resize",
+	"up", "replica", "gateway run", "gateway list", "status", "doctor", "wait", "fsck", "version", "backup create", "backup verify", "mirror", "resize",
 	"snapshot list", "snapshot create", "snapshot diff", "snapshot restore", "snapshot keep", "snapshot delete", "snapshot schedule", "snapshot directory",
 	"audit log", "audit policy", "lock list", "put", "export-policy convert", "export-policy show", "quota show", "member list", "key show", "bench", "plain", "sim",
-	"deploy", "du", "top",
+	"deploy", "du", "top", "completion", "machine list", "operator list",
 	"set-aside", "rescue begin", "rescue finish", // a rescue takes effect by restarts: see TestThePageOfRecovery in ../deploy
 }
 

@@ -156,11 +156,11 @@ func mirrorPage(t testing.TB) (daily, afterLoss []string) {
 	page := strings.ReplaceAll(kit.Read(t, "../../../docs/mirror.md"), "~/", "")
 	blocks := regexp.MustCompile("(?s)```sh\nbfsd (.*?)\n```").FindAllStringSubmatch(page, -1)
 	for _, block := range blocks {
-		if strings.Contains(block[1], "bfsd import") {
+		if strings.Contains(block[1], "bfsd backup restore") {
 			return strings.Split(blocks[0][1], " &&\n  bfsd "), strings.Split(block[1], " &&\n  bfsd ")
 		}
 	}
-	t.Fatal("the page has no block with bfsd import")
+	t.Fatal("the page has no block with bfsd backup restore")
 	return nil, nil
 }
 

@@ -61,7 +61,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 	for _, dir := range mounts {
 		harness.RunScript(t, guest, fmt.Sprintf(snapshotScript, dir))
 	}
-	if out := u.bfsd("status"); !strings.Contains(out, "10 MiB of that in 1 snapshot") {
+	if out := u.bfsd("status"); !strings.Contains(out, "10.0 MiB of that in 1 snapshot") {
 		t.Errorf("status says: %s", out)
 	}
 	if out := harness.RunScript(t, guest, "df --output=used -m "+mounts[0]+"/.snapshot"); !regexp.MustCompile(` 1[01]\n$`).MatchString(out) {
@@ -138,7 +138,7 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	u.bfsd("snapshot create b")
 	says(t, u.bfsd("snapshot list --json"), `"name": "b"`)
 	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")
-	says(t, u.exits(2, "snapshot restore a home"), "begins with /")
+	says(t, u.exits(2, "snapshot restore a home"), "relative path", "/home")
 	says(t, u.exits(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
 	says(t, u.exits(2, "snapshot diff b a"), "older")
 	says(t, u.exits(1, "snapshot keep c"), `no snapshot "c"`)
