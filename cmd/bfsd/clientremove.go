@@ -3,11 +3,13 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/admin/rollout"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
@@ -46,7 +48,10 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "the replicas refuse client %d, %s\n", removed.ID, removed.Name)
+	fmt.Fprintf(p.stdout, "revoked: the replicas refuse client %d, %s, from now on\n", removed.ID, removed.Name)
+	if err := rollout.ForgetHost(filepath.Dir(c.Config), &removed); err != nil {
+		p.tell(fmt.Sprintf("WARNING: deploy.json may still name its host: %v", err))
+	}
 	if role == anyRole && !slices.ContainsFunc(o.Cluster.Clients, func(g config.Client) bool { return g.IsGateway() }) {
 		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", terminal.OwnName(), terminal.Quote(c.Config))
 	}

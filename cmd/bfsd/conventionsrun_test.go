@@ -161,6 +161,16 @@ func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 	}
 }
 
+func TestDeployForgetsTheHostOfARemovedGateway(t *testing.T) {
+	tier.Check(t)
+	newSampleCluster(t)
+	kit.Write(t, "deploy.json", `{"members": {"gateway-104": {"host": "stolen.example"}}}`, 0o644)
+	typeIn(t, "gateway remove desk", exit.OK, "revoked")
+	if notes := kit.Read(t, "deploy.json"); strings.Contains(notes, "stolen.example") {
+		t.Errorf("deploy.json still has the host:\n%s", notes)
+	}
+}
+
 // The archive is damaged and no replica runs, so a command that began its work would fail with
 // another exit code.
 func TestAWrongLocalPathIsRefusedBeforeTheWorkBegins(t *testing.T) {

@@ -54,19 +54,21 @@ func (s Report) outsideAdvice(r *Replica, cluster *config.Cluster) (Severity, st
 	}
 }
 
-// absentGateways names the gateways that may have missed a change; "" if there are none. Replicas
-// cannot tell these from gateways that are off, so it is no warning.
-func (s Report) absentGateways(cluster *config.Cluster) string {
-	var names []string
+// absentGateways has a line for the gateways of cluster.toml that are revoked, and one for those that
+// may have missed a change. Replicas cannot tell the latter from gateways that are off, so it is no warning.
+func (s Report) absentGateways(cluster *config.Cluster) (lines []string) {
+	byState := map[string][]string{}
 	for _, g := range s.gatewayRows(cluster) {
-		if g.State == notConnected {
-			names = append(names, g.Name)
-		}
+		byState[g.State] = append(byState[g.State], g.Name)
 	}
-	if s.Epoch == 0 || len(names) == 0 {
-		return ""
+	if names := byState[revoked]; len(names) > 0 {
+		lines = append(lines, fmt.Sprintf("revoked: %s; the replicas refuse them, although cluster.toml still lists them", strings.Join(names, ", ")))
 	}
-	return fmt.Sprintf("not connected in epoch %d: %s; one that runs may need the current release and cluster.toml to follow", s.Epoch, strings.Join(names, ", "))
+	if names := byState[notConnected]; len(names) > 0 && s.Epoch > 0 {
+		const advice = "if one is running, give it the current release and cluster.toml: bfsd deploy NAME"
+		lines = append(lines, fmt.Sprintf("not connected in epoch %d: %s; %s", s.Epoch, strings.Join(names, ", "), advice))
+	}
+	return lines
 }
 
 // howToReplace returns the command that gives a replica's place to a new machine. bfsd member needs

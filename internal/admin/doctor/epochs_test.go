@@ -108,6 +108,21 @@ func TestWhatAChangeLeftBehindIsNamed(t *testing.T) {
 	p.status(`could not erase old keys: "/etc/bfsd-key/key"`, "not connected in epoch 1: g;")
 }
 
+func TestARevokedGatewayIsNotCalledAbsent(t *testing.T) {
+	p := inEpoch(t, 1)
+	for i := range p.statuses {
+		p.statuses[i].Gateways = []observe.Gateway{}
+	}
+	removed := &observe.ClientStatus{Removed: []uint32{100}}
+	p.statuses[0].Clients = removed
+	p.status("not connected in epoch 1: g;") // one replica may lie
+
+	p.statuses[1].Clients = removed
+	if lines := p.status("gateways revoked: g;").absentGateways(p.x.cluster); len(lines) != 1 {
+		t.Errorf("it also gives advice for the revoked gateway: %q", lines)
+	}
+}
+
 func TestMemberReplaceIsAdvisedOnlyWhereItWorks(t *testing.T) {
 	p := inEpoch(t, 0)
 	advises := func(level, id uint32, want string) {

@@ -43,7 +43,7 @@ func (x *examination) judge(all Report) {
 	x.clocks(all)
 	x.versions(all)
 	x.states(all)
-	if absent := all.absentGateways(x.cluster); absent != "" {
+	for _, absent := range all.absentGateways(x.cluster) {
 		x.ok("gateways", "%s", absent)
 	}
 }

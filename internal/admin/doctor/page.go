@@ -33,7 +33,11 @@ func ForPage(path string) statuspage.Diagnose {
 	}
 }
 
-const notConnected = "not connected"
+// The states of a gateway that has no link.
+const (
+	notConnected = "not connected"
+	revoked      = "revoked"
+)
 
 // gatewayRows lists the linked gateways, then the others of cluster.toml.
 func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway) {
@@ -51,7 +55,11 @@ func (s Report) gatewayRows(cluster *config.Cluster) (rows []statuspage.Gateway)
 	}
 	for _, c := range cluster.Clients {
 		if c.IsGateway() && !slices.ContainsFunc(linked, func(g gateway) bool { return g.ID == uint32(c.ID) }) {
-			rows = append(rows, statuspage.Gateway{ID: uint32(c.ID), Name: c.Name, State: absent})
+			row := statuspage.Gateway{ID: uint32(c.ID), Name: c.Name, State: absent}
+			if s.Revoked(row.ID) {
+				row.State = revoked
+			}
+			rows = append(rows, row)
 		}
 	}
 	return rows

@@ -134,7 +134,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 			fmt.Fprintf(w, "\nreplica %d may have forgotten what it said and does not vote until the stable checkpoint %d; the last is %d\n", r.ID, r.DoubtUntil, r.Stable)
 		}
 	}
-	if absent := s.absentGateways(cluster); absent != "" {
+	for _, absent := range s.absentGateways(cluster) {
 		fmt.Fprintf(w, "\ngateways %s\n", absent)
 	}
 	if names := s.followers(cluster); len(names) > 0 {

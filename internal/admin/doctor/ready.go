@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 
 	"bfsd/internal/cluster/verdict"
 	"bfsd/replica/observe"
@@ -54,6 +55,11 @@ func (r *Replica) CaughtUp(v verdict.Replica, goal uint64) error {
 // Vouch reports whether something holds for the answers of more replicas than may lie.
 func (s Report) Vouch(holds func(*Replica) bool) bool {
 	return len(s.where(holds)) > (len(s.Replicas)-1)/3
+}
+
+// Revoked reports whether a correct replica says that an operator has removed a client.
+func (s Report) Revoked(client uint32) bool {
+	return s.Vouch(func(r *Replica) bool { return r.Clients != nil && slices.Contains(r.Clients.Removed, client) })
 }
 
 // Level returns the highest feature level that a correct replica has in force; 0 if too few answer.

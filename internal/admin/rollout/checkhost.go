@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
@@ -117,8 +116,7 @@ func (d *deployment) checkOwner(m *member) {
 		}
 	case other == "" && m.role != roleReplica && h.key != nil:
 		owner, _ := auth.ParsePrincipal(h.key.Principal) // an invalid one is not this member either
-		removed := func(r *doctor.Replica) bool { return r.Clients != nil && slices.Contains(r.Clients.Removed, owner.ID) }
-		if owner.ID != m.id && !d.report.Vouch(removed) {
+		if owner.ID != m.id && !d.report.Revoked(owner.ID) {
 			d.objectTo(m, "it has the key of client %d, and a machine runs one %s: are two hosts swapped? If not, stop bfsd-%[2]s there, and move /etc/bfsd/%[2]s away", owner.ID, m.role)
 		}
 	}

@@ -54,12 +54,19 @@ func (n *notes) of(member string) *note {
 	return n.Members[member]
 }
 
-func (d *deployment) saveNotes(ctx context.Context) {
-	d.notesChanged = false
-	data, _ := json.MarshalIndent(d.notes, "", "  ") // it has only strings
-	d.writeDir(ctx, "saving deploy.json", func() error { return d.world.writeNotes(append(data, '\n')) })
+func (n *notes) encode() []byte {
+	data, _ := json.MarshalIndent(n, "", "  ") // it has only strings
+	return append(data, '\n')
 }
 
-func (d *machines) writeNotes(data []byte) error {
-	return atomicfile.Replace(notesPath(d.dir), data, 0o644)
+func (d *deployment) saveNotes(ctx context.Context) {
+	d.notesChanged = false
+	data := d.notes.encode()
+	d.writeDir(ctx, "saving deploy.json", func() error { return d.world.writeNotes(data) })
+}
+
+func (d *machines) writeNotes(data []byte) error { return writeNotes(d.dir, data) }
+
+func writeNotes(dir string, data []byte) error {
+	return atomicfile.Replace(notesPath(dir), data, 0o644)
 }

@@ -235,6 +235,7 @@ func (d *deployment) check(ctx context.Context) error {
 		return nil // its hosts and keys would only give wrong advice
 	}
 	d.checkCluster()
+	d.leaveOutRevoked()
 	for _, m := range d.members {
 		d.sayf(m, "checking")
 		d.checkHost(m)

@@ -28,7 +28,7 @@ type Finding struct {
 type Gateway struct {
 	ID      uint32   `json:"id"`
 	Name    string   `json:"name"`
-	State   string   `json:"state"` // connected, too few links, not connected, unknown
+	State   string   `json:"state"` // connected, too few links, not connected, revoked, unknown
 	Host    string   `json:"host"`
 	NFS     string   `json:"nfs"`
 	Clients string   `json:"clients"` // which machines it serves, in words
