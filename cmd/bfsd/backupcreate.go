@@ -59,7 +59,7 @@ func (c backupCreateCmd) Run(p *process) error {
 	if c.Output == "-" { // the archive has gone there
 		out = p.stderr
 	}
-	fmt.Fprintf(out, "%s: %s, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
+	fmt.Fprintf(out, "%s: %s written, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
 	if at.Missing != 0 {
 		return fmt.Errorf("the backup is written, but all changes from batch %d on are missing, because replica %d's disk lacks that batch; back up another replica's disk, too", at.Missing, *c.Stopped)
 	}

@@ -108,15 +108,15 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 		key = terminal.Quote(key) + openingFlag(key)
 		switch {
 		case g.Backup:
-			fmt.Fprintf(p.stdout, "  backups %-15s bfsd backup create --config %s --key %s --output FILE\n", g.Name, file, key)
+			fmt.Fprintf(p.stdout, "  backup key %-12s bfsd backup create --config %s --key %s --output FILE\n", g.Name, file, key)
 		case g.Operator:
-			fmt.Fprintf(p.stdout, "  operator %-14s bfsd export-policy show --config %s --key %s\n", g.Name, file, key)
+			fmt.Fprintf(p.stdout, "  operator key %-10s bfsd export-policy show --config %s --key %s\n", g.Name, file, key)
 		default:
 			fmt.Fprintf(p.stdout, "  gateway %-15s bfsd gateway --config %s --key %s --nfs HOST:PORT\n", g.Name, file, key)
 		}
 	}
 	if len(cluster.Exports) > 0 && len(c.NFSClients) == 0 {
-		fmt.Fprintln(p.stdout, "  Only the gateways can use the files. The replicas' own NFS addresses need no key: bfsd export-policy lets clients mount them.")
+		fmt.Fprintln(p.stdout, "  Only the gateways can use the files. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")
 	}
 }
 

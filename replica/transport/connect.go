@@ -121,7 +121,7 @@ func (t *Transport) establish(p *peer) (e established, err error) {
 const badCertificate = 42
 
 // errUnwelcome: the other side does not accept our key.
-var errUnwelcome = errors.New("the peer does not accept this member with this key; bfsd status tells whose cluster.toml lacks a member, and bfsd key show which keys were replaced")
+var errUnwelcome = errors.New("the peer does not accept this member with this key; bfsd key show lacks a member that was revoked, and tells which keys were replaced; bfsd status tells whose cluster.toml lacks a member")
 
 // isAlert reports whether the other side has sent a TLS alert.
 func isAlert(err error, alert tls.AlertError) bool {

@@ -75,6 +75,6 @@ func (x *examination) unseenBackups(all Report, releases map[uint32]clientReleas
 		}
 	}
 	if len(names) > 0 && all.KnowsGateways(x.cluster.F()) {
-		x.ok("backups", "the replicas do not know the release of %s; they learn it at the next backup or run of a mirror", strings.Join(names, ", "))
+		x.ok("backups", "no backup or mirror has used the key %s since the replicas last started, so its release is unknown", strings.Join(names, ", "))
 	}
 }

@@ -33,7 +33,7 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		{"replicas that have missed its upgrade", [4]observe.ClientRelease{current, current, old(101), old(101)}, same, "vault"},
 		{"a gateway of 0.9", [4]observe.ClientRelease{nine, nine}, `gateway "desk": it ran release 0.9`, same},
 		{"its upgrade to 0.10", [4]observe.ClientRelease{ten, ten, nine, nine}, same, "desk"},
-		{"no backup since the start", [4]observe.ClientRelease{}, `do not know the release of "vault"`, "desk"},
+		{"no backup since the start", [4]observe.ClientRelease{}, `has used the key "vault" since`, "desk"},
 	} {
 		var report Report
 		for id, said := range tc.said {

@@ -138,7 +138,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\ngateways %s\n", absent)
 	}
 	if names := s.followers(cluster); len(names) > 0 {
-		fmt.Fprintf(w, "\nwith read leases for their caches: %s\n", strings.Join(names, ", "))
+		fmt.Fprintf(w, "\ngateways and programs that cache files: %s\n", strings.Join(names, ", "))
 	}
 	if names := s.certified(cluster.F()); len(names) > 0 {
 		fmt.Fprintf(w, "\nclient hosts with certificates: %s\n", strings.Join(names, ", "))

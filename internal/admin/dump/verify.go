@@ -95,7 +95,7 @@ func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [
 	case err == nil && !proven.None() && c.Trust != "":
 		return fmt.Sprintf("signed by %v, whose keys are as %s says", proven, c.Trust), nil
 	case err == nil && !proven.None():
-		return fmt.Sprintf("signed by %v, whose keys are as the backup itself says", proven), nil
+		return fmt.Sprintf("signed by %v, but these keys are NOT checked against your cluster: add --trust cluster.toml", proven), nil
 	}
 	claimed, err := own.signers(at, certificate)
 	switch {

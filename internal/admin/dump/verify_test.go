@@ -105,7 +105,7 @@ func TestEveryClusterFileProvesEveryBackupThatItsLinksReach(t *testing.T) {
 	}
 	for e, g := range groups {
 		for _, b := range []*backup.Backup{g.backup(groups[0], wire.Seq(1024*e+128)), g.backup(g, wire.Seq(max(1024*e, 128)))} {
-			if _, by, err := (Import{}).Verify(b); err != nil || !strings.Contains(by, "the backup itself") {
+			if _, by, err := (Import{}).Verify(b); err != nil || !strings.Contains(by, "NOT checked") {
 				t.Errorf("checkpoint %d without --trust: %q, %v", b.Manifest.Sequence, by, err)
 			}
 			for f, file := range groups {

@@ -167,7 +167,7 @@ func (r *run) closeExports(next group) error {
 	if _, _, err := r.operator.CloseExports(nil); err != nil {
 		return err
 	}
-	r.Say("Only the gateways can use the files now, because the replicas' own NFS addresses need no key: bfsd export-policy lets clients mount them.")
+	r.Say("Only the gateways can use the files now. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")
 	return nil
 }
 

@@ -136,3 +136,13 @@ func TestTheAdviceDuringAChangeNamesTheReplicasThatStay(t *testing.T) {
 		w.deploySaying(Options{Members: []string{"desk"}, Yes: true}, "cluster.toml replica-0 replica-1 replica-2 --pause --yes\n")
 	})
 }
+
+func TestARunThatEndsAtAQuestionAdvisesYes(t *testing.T) {
+	withCluster(t, func(w *model) {
+		w.upgrade()
+		err := w.deploy(Options{Confirm: func(string) error { return errors.New("no terminal") }})
+		if err == nil || !strings.Contains(w.said, "repeat the command with --yes") {
+			w.failf("the run does not say how to go on")
+		}
+	})
+}

@@ -72,6 +72,7 @@ type deployment struct {
 
 	announced    bool    // a step that may stop the file system has begun
 	disturbed    *member // the replica that a step may have stopped since the latest report; else nil
+	lacksConsent bool    // the run has ended at a question
 	notesChanged bool    // since they were saved
 	dirFailure   error   // of the first write to the cluster directory that failed
 }

@@ -33,7 +33,7 @@ type Entry struct {
 type UnknownPathError struct{ Name string }
 
 func (e *UnknownPathError) Error() string {
-	return fmt.Sprintf("cannot tell what happened at that path: neither today's files nor the audit log have %q there", e.Name)
+	return fmt.Sprintf("that path has no %q, neither now nor in the audit log", e.Name)
 }
 
 func newReader(with Ask, after uint64) *reader {
