@@ -66,7 +66,7 @@ func TestTheBadNight(t *testing.T) {
 		t.Fatalf("the summary begins with %q", busiest)
 	}
 	look := func(name string) string {
-		return desk("touch .; " + strings.NewReplacer("/mnt/home/", "", "NAME", name).Replace(blocks[4][1]))
+		return desk("touch .; " + strings.NewReplacer("/mnt/bfsd/home/", "", "NAME", name).Replace(blocks[4][1]))
 	}
 	culprit := rowOf(t, types(0), "renamed /home/ann/budget")[2:]
 	log := types(1, "GATEWAY", culprit[0])
@@ -91,7 +91,7 @@ func TestTheBadNight(t *testing.T) {
 	rowOf(t, c.bfsd("log /home/ann/budget --since 1h"), `lab \S+ 1003 removed /home/old/budget`)
 	says(t, c.bfsd("log /home/ann/budget --user 1003 --until 1h"), "no such change")
 	says(t, c.bfsd("log --gateway lapptop"), "it has records of desk, laptop, lab")
-	says(t, c.bfsd("log /home/anne/budget"), "cannot tell", `"anne"`)
+	says(t, c.bfsd("log /home/anne/budget"), "that path has no", `"anne"`)
 	says(t, c.bfsd("log --gateway (commands) --since yesterday"), "snapshot create noon")
 	says(t, c.bfsd("log-policy"), "it has lost no record")
 	c.bfsd("gateway add curious")

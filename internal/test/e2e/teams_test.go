@@ -166,7 +166,7 @@ func typeTeamsPage(m, _ teamMachine) {
 		if strings.HasPrefix(block[1], "setfacl") {
 			mount = "/mnt/v3/"
 		}
-		out := m.run(strings.ReplaceAll(block[1], "/mnt", mount+m.dir))
+		out := m.run(strings.ReplaceAll(block[1], "/mnt/bfsd", mount+m.dir))
 		for _, want := range prints.FindAllStringSubmatch(block[1], -1) {
 			says(m.t, out, want[1])
 		}
