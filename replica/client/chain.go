@@ -12,6 +12,12 @@ import (
 
 func (a *call) name() chain.Name { return chain.Name{Slot: uint32(a.slot.id), Number: a.slot.number} }
 
+// followsLarge reports whether a large request waits for one in flight. It must not look like a
+// retransmission, even if the primary seems cut off: the backups would vouch for it.
+func (a *call) followsLarge() bool {
+	return len(a.Op) > a.client.cfg.LargeRequest && a.After.Name().Number != 0
+}
+
 // dueInChain is due for a request that may follow another. It is not repeated before that one has
 // ended. The first call of a chain is never held, so it finds out if the primary is faulty.
 func (a *call) dueInChain() time.Time {
