@@ -160,11 +160,11 @@ func (s *site) getAhead() {
 	s.work(s.desk.Member, 3*int(s.Cluster.Tunables.CheckpointInterval))
 }
 
-// runOnSlowLinks lets a replica get 10 kB a second from each other member.
+// runOnSlowLinks lets a replica get 20 kB a second from each other member.
 func (s *site) runOnSlowLinks(m *world.Replica) {
 	for _, from := range s.Machines {
 		if from != m.Machine {
-			s.Net.Set(from, m.Machine, func(l *simnet.Line) { l.Rate = 10e3 })
+			s.Net.Set(from, m.Machine, func(l *simnet.Line) { l.Rate = 20e3 }) // at half of that, a connection can seem dead
 		}
 	}
 	s.run(s.Cluster, m)

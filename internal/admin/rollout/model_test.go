@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -57,11 +58,14 @@ type model struct {
 	killed   func() error
 	dirFault dirFault
 	ended    chan struct{} // closed at the end of the run
-	unseen   bool          // a host has become faulty since the run's latest survey
-	events   int           // of the history so far: interruptions and faults
-	said     string        // the output and the error of the last run
-	changes  int           // calls of this run that may change anything
-	log      strings.Builder
+	// hangs counts the calls that a run has given up on. Such a call touches the model no more, and
+	// a Load tells the race detector so: simulated time alone orders nothing for it.
+	hangs   atomic.Int32
+	unseen  bool   // a host has become faulty since the run's latest survey
+	events  int    // of the history so far: interruptions and faults
+	said    string // the output and the error of the last run
+	changes int    // calls of this run that may change anything
+	log     strings.Builder
 
 	prepare func(*deployment)               // before each run; may be nil
 	onCall  func(call, member string) error // before each call; may be nil
@@ -172,6 +176,7 @@ func (w *model) deploy(o Options) error {
 	served := w.serves()
 	start := w.log.Len()
 	err := w.load(o).run(ctx)
+	w.hangs.Load()
 	fmt.Fprintln(&w.log, "result:", err)
 	w.said = w.log.String()[start:]
 	w.checkOutage(served)
@@ -183,6 +188,7 @@ func (w *model) deploy(o Options) error {
 
 // call makes a change, unless the run has been killed or the member's host cannot be reached.
 func (w *model) call(name, member string, change func() error) error {
+	w.hangs.Load()
 	if err := w.killed(); err != nil {
 		return err
 	}
@@ -212,7 +218,9 @@ func (w *model) touchDir() error {
 	case w.dirFault == dirIsFull:
 		return syscall.ENOSPC
 	case w.dirFault == dirHangs || !w.serves():
-		<-w.ended
+		ended := w.ended
+		w.hangs.Add(1)
+		<-ended
 		return syscall.EIO
 	}
 	return nil

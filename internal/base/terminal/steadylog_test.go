@@ -26,7 +26,7 @@ func TestSteadyLogNeverBlocks(t *testing.T) {
 	lines := bufio.NewScanner(reader)
 	read, missing := 0, 0
 	for read+missing < messages && lines.Scan() {
-		if text, ok := strings.CutPrefix(lines.Text(), "bfsd: "); ok {
+		if text, ok := strings.CutPrefix(lines.Text(), "bfsd: dropped "); ok {
 			count, _, _ := strings.Cut(text, " ")
 			n, err := strconv.Atoi(count)
 			if err != nil {
