@@ -56,7 +56,7 @@ func (s Report) trustedReplicas() []Finding {
 		return nil
 	}
 	return []Finding{{
-		Severity: Warning, About: numbered(ids), What: "machines with certificates may mount there: a faulty replica can then lie to them, and act as any of them",
+		Severity: Warning, About: numbered(ids), What: "client hosts with certificates may mount there: a faulty replica can then lie to them, and act as any of them",
 		Advice: "Authorize them through a gateway instead (bfsd machine add NAME --export PATH --front-end GATEWAY), with their former limits, or give each a gateway of its own: see docs/tls.md.",
 	}}
 }

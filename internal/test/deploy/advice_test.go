@@ -262,7 +262,7 @@ func tlsAdvice(o *obedient) {
 	o.do("mkdir -p ../bfsd/replica-1; mv replica-1/tls ../bfsd/replica-1; ../bfsd/install replica 1; test ! -e ../bfsd/replica-1/tls/tls.key; bfsd wait")
 	found := o.do("bfsd doctor | tee /root/found; grep -q 'ok .*TLS of replica-1' /root/found")
 	found.command("bfsd machine add --export --front-end").with("NAME", "desk", "PATH", "/", "GATEWAY", "gateway").obey()
-	o.do("! bfsd status | grep 'machines with certificates may mount'")
+	o.do("! bfsd status | grep 'with certificates may mount'")
 	o.help("machine remove").command("bfsd machine list").and("| grep desk").obey()
 	o.source().command("bfsd machine remove").and("desk").obey()
 }
