@@ -38,7 +38,7 @@ func TestWritesThatTheClientSwapsLeaveNoHole(t *testing.T) {
 	for round := range uint64(tier.Pick(100, 1000)) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(tier.Seed(t, 1), round))
-			d, began := roomyDisk(rng), time.Now()
+			d, began := roomyDisk(rand.New(rand.NewPCG(rng.Uint64(), round))), time.Now()
 			var q Queue
 			var calls sync.WaitGroup
 			for _, n := range rng.Perm(2 + rng.IntN(5)) {
