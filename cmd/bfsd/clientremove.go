@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/admin/rollout"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 )
 
@@ -48,7 +49,7 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "revoked: the replicas refuse client %d, %s, from now on\n", removed.ID, removed.Name)
+	fmt.Fprintf(p.stdout, "revoked: the replicas refuse %s (%s %d) from now on\n", removed.Name, clusterdir.Kind(&removed), removed.ID)
 	if err := rollout.ForgetHost(filepath.Dir(c.Config), &removed); err != nil {
 		p.tell(fmt.Sprintf("WARNING: deploy.json may still name its host: %v", err))
 	}

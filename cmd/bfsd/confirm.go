@@ -29,12 +29,25 @@ func (p *process) confirm(effect string) error {
 	if !p.attended() {
 		return nil
 	}
+	p.asking.Lock()
+	defer p.asking.Unlock()
 	fmt.Fprintf(p.stderr, "%s\nGo on? [y/N] ", effect)
 	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // no answer means no
 	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
 		return exit.With(exit.Usage, errors.New("nothing was changed; --yes skips the question"))
 	}
 	return p.ctx.Err()
+}
+
+// notices is standard error for messages from the background. They wait while a question is open,
+// because they would hide it.
+type notices struct{ *process }
+
+// Write implements io.Writer.
+func (n notices) Write(text []byte) (int, error) {
+	n.asking.Lock()
+	defer n.asking.Unlock()
+	return n.stderr.Write(text)
 }
 
 // attended reports whether a person can answer a question.

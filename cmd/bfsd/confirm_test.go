@@ -2,7 +2,9 @@ package main
 
 import (
 	"os/exec"
+	"runtime"
 	"strings"
+	"sync"
 	"testing"
 
 	"bfsd/internal/base/exit"
@@ -80,5 +82,20 @@ func TestDeployOnlyWarnsAScriptOfARisk(t *testing.T) {
 	err := deployCmd{}.caution(&process{ctx: t.Context(), stderr: &errs}, "it may hang")
 	if err != nil || errs.String() != "bfsd: WARNING: it may hang\n" {
 		t.Errorf("%v: %s", err, &errs)
+	}
+}
+
+func TestANoticeWaitsForTheAnswerToAQuestion(t *testing.T) {
+	var errs strings.Builder
+	p := &process{stderr: &errs}
+	var told sync.WaitGroup
+	p.asking.Lock()
+	told.Go(func() { p.tell("a replica is down") })
+	runtime.Gosched()
+	errs.WriteString("Go on? y\n")
+	p.asking.Unlock()
+	told.Wait()
+	if errs.String() != "Go on? y\nbfsd: a replica is down\n" {
+		t.Errorf("the terminal shows %q", &errs)
 	}
 }

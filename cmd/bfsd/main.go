@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/alecthomas/kong"
 
@@ -95,10 +96,12 @@ type process struct {
 	stderr io.Writer
 	log    *slog.Logger
 	level  slog.Level // of log, passed on to child processes
+
+	asking sync.Mutex // held while a question waits for its answer
 }
 
 // tell tells the user why a command has not ended yet.
-func (p *process) tell(reason string) { fmt.Fprintf(p.stderr, "bfsd: %s\n", terminal.Reword(reason)) }
+func (p *process) tell(reason string) { fmt.Fprintf(notices{p}, "bfsd: %s\n", terminal.Reword(reason)) }
 
 func (p *process) printJSON(v any) error {
 	enc := json.NewEncoder(p.stdout)
@@ -160,6 +163,9 @@ type command struct {
 func parseCommand(args []string, stdout, stderr io.Writer) (c *command, code int) {
 	c = &command{}
 	exited := -1
+	if os.Getenv("BFSD_PASSPHRASE_FILE") == "" { // kong would take an empty path for the working directory
+		_ = os.Unsetenv("BFSD_PASSPHRASE_FILE") // fails only for an invalid name
+	}
 	if len(args) > 0 && args[0] == "help" {
 		args = append(slices.Clone(args[1:]), "--help")
 	}
@@ -211,7 +217,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 	if c.isServer() {
 		defer goruntime.Headroom()()
 	} else if c.LogLevel == slog.LevelWarn {
-		p.log = terminal.Warnings(stderr)
+		p.log = terminal.Warnings(notices{p})
 	}
 	for _, flag := range c.Flags() {
 		if strings.HasSuffix(flag.Name, "passphrase-file") || flag.Name == "encrypt" {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,6 +26,16 @@ func TestAPassphraseThatOthersCanReadIsTold(t *testing.T) {
 			if strings.Contains(errs, "other users can read the passphrase") != told {
 				t.Errorf("with mode %v, %s says: %s", mode, args[0], errs)
 			}
+		}
+	}
+}
+
+func TestTheEnvironmentNamesThePassphraseFile(t *testing.T) {
+	for _, file := range []string{"/secret", ""} {
+		t.Setenv("BFSD_PASSPHRASE_FILE", file)
+		c, _ := parseCommand([]string{"snapshot", "list"}, io.Discard, io.Discard)
+		if got := c.Snapshot.List.PassphraseFile; got != file {
+			t.Errorf("the passphrase file is %q, want %q", got, file)
 		}
 	}
 }

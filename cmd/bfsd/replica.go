@@ -35,7 +35,7 @@ type replicaCmd struct {
 
 type keyFlags struct {
 	Key            string `placeholder:"FILE" help:"The private key file to act with. A gateway, and any operator but the first, must give it (default: the first operator's or backup's, in its directory beside cluster.toml; for a replica, the one in its data directory)."`
-	PassphraseFile string `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
+	PassphraseFile string `type:"path" env:"BFSD_PASSPHRASE_FILE" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 }
 
 func (k keyFlags) read(path string) (auth.Identity, error) {

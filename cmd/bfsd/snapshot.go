@@ -75,7 +75,7 @@ func (c snapshotListCmd) operate(p *process, o *operator.Operator) error {
 	if err := table.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "\nbfsd snapshot delete --dry-run NAME says what deleting frees\n%s\n", scheduleText(now))
+	fmt.Fprintf(p.stdout, "\nto see what a deletion would free: bfsd snapshot delete --dry-run NAME\n%s\n", scheduleText(now))
 	if more.Progress.State.Running() {
 		doing := "is running"
 		if more.Waiting {

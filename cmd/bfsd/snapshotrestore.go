@@ -73,7 +73,7 @@ func reportRestore(p *process, end *fsstate.DescribeSnapshotsResult) error {
 		return fmt.Errorf("the restore was cancelled, after %s", progressWords(done))
 	}
 	fmt.Fprintf(p.stdout, "%s; clients see that within a minute\n", progressWords(done))
-	fmt.Fprintln(p.stdout, "if a client has mounted a directory that was moved or removed since the snapshot, or one below it, mount that again")
+	fmt.Fprintln(p.stdout, "mounts of / stay valid; if a client has mounted a directory that this restore has brought back, mount that again")
 	fmt.Fprintf(p.stdout, "to undo it: %s\n", undoCommand(order))
 	fmt.Fprintf(p.stdout, "the snapshot stays until you delete it: bfsd snapshot delete %s\n", order.Undo)
 	if end.Free == 0 {

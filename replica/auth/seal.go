@@ -11,7 +11,7 @@ import (
 )
 
 // ErrPassphraseRequired means that a key file is sealed, and that there is no passphrase to open it with.
-var ErrPassphraseRequired = errors.New("it is encrypted with a passphrase, which is missing")
+var ErrPassphraseRequired = errors.New("it is encrypted, and no passphrase was given")
 
 // ErrWrongPassphrase means that a sealed secret did not open.
 var ErrWrongPassphrase = errors.New("the passphrase is wrong, or the file was changed")

@@ -101,7 +101,7 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 	if s.Change == nil {
 		return nil
 	}
-	lines, advice := []string{s.changeText()}, "The bfsd member command that began it finishes it: run it again if it has ended. bfsd member cancel drops the plan."
+	lines, advice := []string{s.changeText()}, "To finish the change, repeat its bfsd member command without --prepare, unless that still runs. bfsd member cancel drops the plan."
 	if s.Change.Ordered {
 		advice = "The replicas finish it by themselves. Keep the old and the new ones running."
 	}

@@ -62,7 +62,7 @@ func (s Report) absentGateways(cluster *config.Cluster) (lines []string) {
 		byState[g.State] = append(byState[g.State], g.Name)
 	}
 	if names := byState[revoked]; len(names) > 0 {
-		lines = append(lines, fmt.Sprintf("revoked: %s; the replicas refuse them, although cluster.toml still lists them", strings.Join(names, ", ")))
+		lines = append(lines, fmt.Sprintf("revoked: %s; the replicas refuse them, so their entries in cluster.toml do no harm", strings.Join(names, ", ")))
 	}
 	if names := byState[notConnected]; len(names) > 0 && s.Epoch > 0 {
 		const advice = "if one is running, give it the current release and cluster.toml: bfsd deploy NAME"

@@ -75,6 +75,6 @@ func (x *examination) unseenBackups(all Report, releases map[uint32]clientReleas
 		}
 	}
 	if len(names) > 0 && all.KnowsGateways(x.cluster.F()) {
-		x.ok("backups", "no backup or mirror has used the key %s since the replicas last started, so its release is unknown", strings.Join(names, ", "))
+		x.ok("backups", "no backup or mirror has used the key %s since the replicas last started, so the release of the program that uses it is unknown", strings.Join(names, ", "))
 	}
 }

@@ -110,7 +110,7 @@ func (d *deployment) advance(m *member) step {
 	startsVoter := a == install && m.votes()
 	switch {
 	case startsVoter && !d.agreed[askToRaise] && d.mayRaiseLevel(m):
-		return step{action: askToRaise, text: m.String() + " gets another program next." + levelEffect}
+		return step{action: askToRaise, text: m.String() + " gets another program next, as the last replica." + levelEffect}
 	case startsVoter && d.isUp(m) && !d.Pause:
 		return step{a, m, "the others keep a quorum without it", needed(d.report, m.id)}
 	case a == finish && m.votes() && max(len(d.voters()), d.report.Answering()) < d.file.Quorum():

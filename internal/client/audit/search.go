@@ -33,7 +33,7 @@ type Entry struct {
 type UnknownPathError struct{ Name string }
 
 func (e *UnknownPathError) Error() string {
-	return fmt.Sprintf("that path has no %q, neither now nor in the audit log", e.Name)
+	return fmt.Sprintf("the cluster has no %q on that path, neither now nor in the audit log", e.Name)
 }
 
 func newReader(with Ask, after uint64) *reader {

@@ -52,7 +52,7 @@ func readKey(path string, passphrase func() ([]byte, error)) (auth.Identity, err
 	info, _ := os.Stat(path)
 	switch {
 	case errors.Is(err, auth.ErrPassphraseRequired):
-		err = fmt.Errorf("%w: add --passphrase-file FILE", err)
+		err = fmt.Errorf("%w: add --passphrase-file FILE, or set BFSD_PASSPHRASE_FILE", err)
 	case err != nil && info != nil && (info.IsDir() || filepath.Ext(path) == ".toml"): // whose mode would be the first complaint
 		err = fmt.Errorf("%s is no private key: name the file key in the member's own directory", path)
 	}
