@@ -16,7 +16,7 @@ func (c *cluster) limitFiles(addr string) {
 	if out := c.bfsd("quota show"); !strings.Contains(out, "there are no quotas") {
 		c.T.Errorf("quota show says: %s", out)
 	}
-	if out := c.bfsd(fmt.Sprint("quota set --user ", uid, " --files ", most)); !strings.Contains(out, "1234     0 bytes  default   0      3\n") {
+	if out := c.bfsd(fmt.Sprint("quota set --user ", uid, " --files ", most)); !strings.Contains(out, "1234     0 bytes  default   0       3\n") {
 		c.T.Errorf("quota set says: %s", out)
 	}
 	client, err := nfsclient.Dial(c.T.Context(), addr)
@@ -34,7 +34,7 @@ func (c *cluster) limitFiles(addr string) {
 	if status, _ := nfsclient.Status(err); status != nfs3.ErrDQuot || made != most+1 {
 		c.T.Errorf("file %d of %d: %v", made, most, err)
 	}
-	if out := c.bfsd("quota show"); !strings.Contains(out, "1234 ") || !strings.Contains(out, "default   3      3\n") {
+	if out := c.bfsd("quota show"); !strings.Contains(out, "1234 ") || !strings.Contains(out, "default   3       3\n") {
 		c.T.Errorf("quota show says: %s", out)
 	}
 	c.bfsd("quota off")

@@ -91,7 +91,8 @@ func attackMixedReleases(t *testing.T, commit string, seed uint64) {
 	ctx := kit.Within(t, time.Minute)
 	attack.Until("the attack's first directory, or the end of its view", func() bool {
 		dir, err := world.Call[*fsop.GetAttrResult](ctx, user, &fsop.GetAttr{Object: root.Object})
-		return err != nil || dir.Attr.Nlink > 2 || user.Stats().View > attack.View
+		// Reads do not tell the client of a new view, which may have begun before the attack did.
+		return err != nil || dir.Attr.Nlink > 2 || wire.View(c.Status(c.dir).Replicas[backup].View) > attack.View
 	})
 	_, err = world.Call[*fsop.CreateResult](ctx, user, &fsop.Create{Dir: root.Object, Name: "attacked"})
 	stop()

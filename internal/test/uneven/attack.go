@@ -122,6 +122,9 @@ func (a *attacker) proposal(seq wire.Seq) *wire.PrePrepare {
 		requests = append(requests, a.request(slot, a.orderedOp()))
 		inline = append(inline, true)
 	}
+	if seq == a.Executed+1 { // a batch of one request fits every limit
+		requests, inline = requests[:1], inline[:1]
+	}
 	choice := binary.BigEndian.AppendUint64(nil, uint64(now.UnixNano()))
 	return wire.NewPrePrepare(a.View, seq, wire.ReplicaID(a.Primary.Principal.ID), choice, requests, inline)
 }
