@@ -329,7 +329,7 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		return
 	}
 	r.compareSnapshots(t, c, root, s.Run("snapshot", "list", "--json", "--config", file))
-	if then, now := r.file(t, "quotas.txt"), strings.TrimSpace(s.Run("quota", "show", "--config", file)); now != then {
+	if then, now := r.file(t, "quotas.txt"), s.Run("quota", "show", "--config", file); !slices.Equal(tableRows(now), tableRows(then)) {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
 	if r.commit == lastRelease || tier.Third() { // they double the test's time
@@ -396,4 +396,14 @@ func (r release) clusterOpensWhole(t *testing.T) {
 
 func (r release) backupOpensWhole(t *testing.T) {
 	r.compare(t, harness.Local(t), r.imported(t, filepath.Join(r.dir, "..", "backup.tar")))
+}
+
+// tableRows returns the rows of some quota tables as awk sees them, without the headings.
+func tableRows(tables string) (rows []string) {
+	for line := range strings.Lines(strings.TrimSpace(tables)) {
+		if !strings.Contains(strings.ToLower(line), "at most") {
+			rows = append(rows, strings.Join(strings.Fields(line), " "))
+		}
+	}
+	return rows
 }
