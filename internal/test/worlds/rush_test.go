@@ -106,6 +106,7 @@ func (r rush) start(w *world.World) {
 		one.Disk.Set(func(d *disk) { d.Flush, d.Read = r.Flush, r.Read })
 	}
 	awaitView(w)
+	time.Sleep(25 * r.Delay) // simulated: the replicas' own calls of the start take some round trips more
 	if r.Cold {
 		_, err := (&life{World: w}).newOperator().takeSnapshot(w.Context(), "")
 		w.Must(err)
