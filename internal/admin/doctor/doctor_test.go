@@ -219,7 +219,7 @@ func TestDoctorFindings(t *testing.T) {
 			identity, err := clusterdir.ReadKey(path, "")
 			p.must(errors.Join(err, os.Remove(path)))
 			p.must(auth.WriteKeyFile(path, identity, []byte("a long passphrase")))
-		}, Warning, "key", "encrypted with a passphrase"},
+		}, Warning, "key", "no passphrase was given"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := newPatient(t)
