@@ -77,13 +77,14 @@ func attackMixedReleases(t *testing.T, commit string, seed uint64) {
 	})
 	create("restarted")
 
-	lead := uint32(c.AwaitEqualRoots(c.dir).Replicas[0].View % 4)
+	view := c.AwaitEqualRoots(c.dir).Replicas[0].View // it may end as soon as its primary stops
+	lead := uint32(view % 4)
 	c.running[int(lead)].Stop()
 	delete(c.running, int(lead))
 	backup := (lead + 1) % 4
 	before := c.AwaitEqualRoots(c.dir, lead).Replicas[backup]
 	attack.Primary = c.identity(filepath.Join(clusterdir.Replica(c.dir, wire.ReplicaID(lead)), "key"))
-	attack.View, attack.Executed = wire.View(before.View), wire.Seq(before.Executed)
+	attack.View, attack.Executed = wire.View(view), wire.Seq(before.Executed)
 	attack.Listener, err = c.Network.Listen(t.Context(), c.file().Replicas[lead].Peer)
 	c.must(err)
 	stop := attack.Run(t, rng)
