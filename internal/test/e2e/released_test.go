@@ -337,10 +337,11 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		u.awaitNewestLevel()
 		u.bfsd("quota set --dir /docs --bytes 1GiB")
 		r.compareRestores(t, u, c, root)
-		// bfsd du is no reference here: it may count a hard link of /docs for another directory.
+		// One file of /docs has older hard links elsewhere. bfsd du counts it there, and the quota
+		// there or here.
 		inodes := len(regexp.MustCompile(`(?m) 'docs(/.*)?'$`).FindAllString(r.file(t, "listing.txt"), -1))
-		if quota := u.quotaOf("/docs"); quota.Files != uint64(inodes) {
-			t.Errorf("the quota is %+v, but /docs has %d inodes", quota, inodes)
+		if u.quotaOf("/docs").Files != uint64(inodes) {
+			u.quotaEqualsDu("/docs")
 		}
 	}
 }
