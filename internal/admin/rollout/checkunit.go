@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/base/terminal"
 )
 
-// What a service needs to reach its data and its key: flags of ExecStart, and other directives.
+// These flags of ExecStart and these directives let a service reach its data and its key.
 var (
 	accessFlags      = regexp.MustCompile(`\s--(dir|key|config|passphrase-file)[= ]\s*(\S+)`)
 	accessDirectives = []string{
