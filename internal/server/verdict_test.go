@@ -153,18 +153,21 @@ func (s *site) holdPorts(m *world.Replica) {
 
 // getAhead writes more than slow links carry during the test, in more batches than the log keeps.
 func (s *site) getAhead() {
-	ctx, data := s.Context(), make([]byte, 4<<20)
+	ctx, data := s.Context(), make([]byte, 16<<20)
 	rand.Read(data)
 	c, root := s.desk.Mount()
 	must(c.WriteFile(ctx, root, "large", data, 0o644))(s.t)
 	s.work(s.desk.Member, 3*int(s.Cluster.Tunables.CheckpointInterval))
+	s.AwaitEqual() // one with a slow disk may have fallen behind, too
 }
 
-// runOnSlowLinks lets a replica get 20 kB a second from each other member.
+// runOnSlowLinks lets a replica get 160 kB a second from each other member. A simulated line has one
+// queue, in which a keep-alive can wait behind 256 KiB of another connection. That must take
+// less than the 2 s after which a silent connection is closed, or status reports a second fault.
 func (s *site) runOnSlowLinks(m *world.Replica) {
 	for _, from := range s.Machines {
 		if from != m.Machine {
-			s.Net.Set(from, m.Machine, func(l *simnet.Line) { l.Rate = 20e3 }) // at half of that, a connection can seem dead
+			s.Net.Set(from, m.Machine, func(l *simnet.Line) { l.Rate = 160e3 })
 		}
 	}
 	s.run(s.Cluster, m)
