@@ -337,12 +337,21 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		u.awaitNewestLevel()
 		u.bfsd("quota set --dir /docs --bytes 1GiB")
 		r.compareRestores(t, u, c, root)
-		// One file of /docs has older hard links elsewhere. bfsd du counts it there, and the quota
-		// there or here.
-		inodes := len(regexp.MustCompile(`(?m) 'docs(/.*)?'$`).FindAllString(r.file(t, "listing.txt"), -1))
-		if u.quotaOf("/docs").Files != uint64(inodes) {
-			u.quotaEqualsDu("/docs")
-		}
+		r.compareQuotaOfDocs(t, u)
+	}
+}
+
+// compareQuotaOfDocs checks the quota of /docs, where one file has older hard links in the root. That
+// file counts for the first of its exports, and there for the most deeply nested quota.
+func (r release) compareQuotaOfDocs(t *testing.T, u *cluster) {
+	t.Helper()
+	if strings.Contains(r.file(t, "policy.toml"), "path = '/docs'") {
+		u.quotaEqualsDu("/docs") // which counts the file in the root, too
+		return
+	}
+	inodes := len(regexp.MustCompile(`(?m) 'docs(/.*)?'$`).FindAllString(r.file(t, "listing.txt"), -1))
+	if quota := u.quotaOf("/docs"); quota.Files != uint64(inodes) {
+		t.Errorf("the quota is %+v, but /docs has %d inodes", quota, inodes)
 	}
 }
 
