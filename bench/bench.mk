@@ -8,7 +8,7 @@ SCRATCH ?= /var/tmp
 
 # After sudo make andrew, however it ends, the tree's owner must still be able to build and to measure.
 .PHONY: andrew andrew-steps
-andrew: ## Run the Andrew benchmark on bfsd and on unreplicated NFS, and compare: 3 minutes. As root it installs Debian packages, and mounts
+andrew: ## Run the Andrew benchmark on bfsd and on unreplicated NFS, and compare: 1 to 3 minutes. As root it installs Debian packages, and mounts
 	@command -v go >/dev/null || { echo 'go is not in the PATH. With sudo, run: sudo env "PATH=$$PATH" make andrew' >&2; exit 1; }
 	@trap '[ -O . ] || chown -fhR --from=0 --reference=. bin observations' EXIT; trap : HUP; \
 		$(MAKE) --no-print-directory andrew-steps

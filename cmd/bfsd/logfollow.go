@@ -331,7 +331,7 @@ func describeNotice(n *audit.Notice) string {
 	case n.Kind == audit.Gap && n.Until > 0:
 		return "changes may be missing: the audit log was off until " + localTime(n.Until) + ", or a backup of that time was restored"
 	case n.Command != "":
-		return "a snapshot is being restored: " + shownText(n.Command)
+		return "a restore of a snapshot has begun: " + shownText(n.Command)
 	}
 	return "changes may be missing or undone: the file system was restored from a backup, or the cursor is another cluster's"
 }
