@@ -385,7 +385,7 @@ func TestABackupIsTakenOfWhatIsLeft(t *testing.T) {
 
 func TestOneKeyMakesOneBackupAtATime(t *testing.T) {
 	dir := initCluster(t)
-	release, err := clusterdir.LockKey(t.Context(), filepath.Join(dir, "backup-101", "key"), "backup", "bfsd export")
+	release, err := clusterdir.LockKey(t.Context(), filepath.Join(dir, "backup-101", "key"), "backup", "bfsd export", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/test/harness"
@@ -52,9 +53,25 @@ func TestAFollowerGivesWayToACommandWithALinkToItsKey(t *testing.T) {
 func TestAFollowerEndsWellWhileItWaitsForItsKey(t *testing.T) {
 	tier.Check(t)
 	follower, _ := startFollower(t)
-	release, err := clusterdir.LockKey(t.Context(), firstOperatorsKey, "operator's", "test")
+	release, err := clusterdir.LockKey(t.Context(), firstOperatorsKey, "operator's", "test", time.Minute)
 	kit.Must(t, err)
 	defer release()
 	harness.Await(t, "the follower asks for its key", func() bool { return clusterdir.KeyWanted(firstOperatorsKey) }, func() string { return "" })
 	kit.Must(t, follower.Process.Signal(os.Interrupt), follower.Wait())
+}
+
+func TestTheTimeoutEndsTheWaitForABusyKey(t *testing.T) {
+	tier.Timed(t)
+	t.Chdir(initCluster(t))
+	for key, line := range map[string]string{firstOperatorsKey: "snapshot list", "backup-101/key": "backup create --output b"} {
+		release, err := clusterdir.LockKey(t.Context(), key, "busy", "test", 0)
+		kit.Must(t, err)
+		began := time.Now()
+		_, _, errs := cliRun(t, strings.Fields(line+" --timeout 100ms")...)
+		took := time.Since(began)
+		release()
+		if took >= 2*time.Second || !strings.Contains(errs, clusterdir.ErrKeyBusy.Error()) { // the wait with a long timeout
+			t.Errorf("bfsd %s ends after %v: %s", line, took, errs)
+		}
+	}
 }

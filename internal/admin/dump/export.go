@@ -273,7 +273,7 @@ func (c Export) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s backup add-key backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	path := cmp.Or(c.Key, filepath.Join(clusterdir.Client(filepath.Dir(c.Config), &cluster.Clients[client]), "key"))
-	release, err := clusterdir.LockKey(ctx, path, "backup", "bfsd backup create or bfsd mirror")
+	release, err := clusterdir.LockKey(ctx, path, "backup", "bfsd backup create or bfsd mirror", c.Timeout-spent)
 	if err != nil {
 		return origin{}, err
 	}

@@ -86,7 +86,7 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	default:
 		path = filepath.Join(clusterdir.Client(filepath.Dir(options.Config), &cluster.Clients[i]), "key")
 	}
-	unlock, err := lockKey(ctx, path)
+	unlock, err := lockKey(ctx, path, options.Timeout-spent)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +108,8 @@ func Open(ctx context.Context, options Options) (*Operator, error) {
 	return o, nil
 }
 
-func lockKey(ctx context.Context, path string) (unlock func(), err error) {
-	return clusterdir.LockKey(ctx, path, "operator's", "bfsd command")
+func lockKey(ctx context.Context, path string, timeout time.Duration) (unlock func(), err error) {
+	return clusterdir.LockKey(ctx, path, "operator's", "bfsd command", timeout)
 }
 
 // Close ends the connection.

@@ -107,7 +107,7 @@ func (o *Operator) retakeKey(ctx context.Context) (unlock func(), err error) {
 			return nil, ctx.Err()
 		case <-time.After(keyPause):
 		}
-		unlock, err = lockKey(ctx, o.keyFile)
+		unlock, err = lockKey(ctx, o.keyFile, o.options.Timeout)
 		if !errors.Is(err, clusterdir.ErrKeyBusy) {
 			return unlock, err
 		}

@@ -29,14 +29,14 @@ func openKeyDir(path string) (*os.File, error) {
 	return os.Open(filepath.Dir(path))
 }
 
-// awaitKey asks the holder of a key to give way, and tries for keyWait to lock it.
-func awaitKey(ctx context.Context, path string) (release func(), locked bool) {
+// awaitKey asks the holder of a key to give way, and tries for some time to lock it.
+func awaitKey(ctx context.Context, path string, wait time.Duration) (release func(), locked bool) {
 	dir, err := openKeyDir(path)
 	if err != nil {
 		return nil, false
 	}
 	defer dir.Close()
-	for began := time.Now(); time.Since(began) < keyWait && ctx.Err() == nil; {
+	for began := time.Now(); time.Since(began) < wait && ctx.Err() == nil; {
 		_ = unix.Flock(int(dir.Fd()), unix.LOCK_SH|unix.LOCK_NB) // fails while the holder looks
 		time.Sleep(keyRetry)
 		f, err := os.Open(path)

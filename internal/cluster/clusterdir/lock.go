@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -117,7 +118,8 @@ func InUse(dir string) bool {
 var ErrKeyBusy = errors.New("uses this key; wait until it ends, or use another key")
 
 // LockKey locks a key for this process: if two processes use one, the replicas keep only the newer link.
-func LockKey(ctx context.Context, path, what, user string) (release func(), err error) {
+// It waits briefly for a busy key, and no longer than timeout.
+func LockKey(ctx context.Context, path, what, user string, timeout time.Duration) (release func(), err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("opening the %s key: %w; --key FILE says where it is", what, err)
@@ -129,7 +131,7 @@ func LockKey(ctx context.Context, path, what, user string) (release func(), err 
 	if !busy {
 		return release, nil
 	}
-	release, locked := awaitKey(ctx, path)
+	release, locked := awaitKey(ctx, path, min(timeout, keyWait))
 	if !locked && ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
