@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/core/defence"
 	"bfsd/internal/server/fsservice"
+	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
@@ -106,11 +108,21 @@ func (r rush) start(w *world.World) {
 		one.Disk.Set(func(d *disk) { d.Flush, d.Read = r.Flush, r.Read })
 	}
 	awaitView(w)
-	time.Sleep(25 * r.Delay) // simulated: the replicas' own calls of the start take some round trips more
+	awaitIdleReplicas(w)
 	if r.Cold {
 		_, err := (&life{World: w}).newOperator().takeSnapshot(w.Context(), "")
 		w.Must(err)
 	}
+}
+
+// awaitIdleReplicas waits for the calls with which each replica's own front end starts, so that they
+// are not counted. They go to all replicas if the primary was late.
+func awaitIdleReplicas(w *world.World) {
+	w.Until("the replicas' own calls to end", func() bool {
+		return !slices.ContainsFunc(w.Replicas, func(r *world.Replica) bool {
+			return scrape.Gather(w.T, r.Metrics()).Value("bfsd_client_slots_in_use") > 0
+		})
+	})
 }
 
 type agedFile struct {
