@@ -2,6 +2,7 @@ package main
 
 import (
 	"archive/tar"
+	"cmp"
 	"io"
 	"os"
 	"regexp"
@@ -37,6 +38,8 @@ var releasedChoices = map[string][]string{
 // sampleValues has a value for each placeholder that stands for more than any text.
 var sampleValues = map[string]string{
 	"N": "4", "F": "1", "I": "2", "S": "7", "ID": "3", "PORT": "12050", "SIZE": "3GiB", "BYTES": "3145728", "TIME": "90s", "D": "90s",
+	"<shell>": "bash",
+
 	"KEY": "bfsd-public-1:J9QMo_dPKaWb-iv3h2EthoiJuKif8KFm9YOAYcLjMZPIFS0JAS_kFnqUzDDcGHBu97Tzlc0xeonCIZ_UfFXwRRcupxs",
 }
 
@@ -92,10 +95,11 @@ func parseHelpPage(page string) (c releasedCommand) {
 		c.required = append(c.required, long+"="+releasedFlag{placeholder: placeholder}.values()[0])
 	}
 	for argument := range strings.FieldsSeq(strings.TrimSuffix(usage[4], "[flags]")) {
+		value := cmp.Or(sampleValues[argument], "1")
 		if strings.HasPrefix(argument, "<") {
-			c.shortest = append(c.shortest, "1")
+			c.shortest = append(c.shortest, value)
 		}
-		c.longest = append(c.longest, "1")
+		c.longest = append(c.longest, value)
 	}
 	for _, m := range flagInHelp.FindAllStringSubmatch(page, -1) {
 		flag := releasedFlag{short: m[1], long: m[2], placeholder: strings.Trim(m[3], `"`)}

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: bfsd
 description: An NFS file server that tolerates Byzantine faults
-version: 0.10.0
-appVersion: "0.10"
+version: 0.11.0
+appVersion: "0.11"
 kubeVersion: ">=1.29.0-0" # for ReadWriteOncePod

@@ -332,12 +332,30 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	if then, now := r.file(t, "quotas.txt"), s.Run("quota", "show", "--config", file); !slices.Equal(tableRows(now), tableRows(then)) {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
+	u := &cluster{Site: s, dir: dir}
+	r.compareDirQuotas(t, u)
 	if r.commit == lastRelease || tier.Third() { // they double the test's time
-		u := &cluster{Site: s, dir: dir}
 		u.awaitNewestLevel()
 		u.bfsd("quota set --dir /docs --bytes 1GiB")
 		r.compareRestores(t, u, c, root)
 		r.compareQuotaOfDocs(t, u)
+	}
+}
+
+// compareDirQuotas compares the release's quotas with what it has shown, and with the files.
+func (r release) compareDirQuotas(t *testing.T, u *cluster) {
+	t.Helper()
+	if r.file(t, "quotas.json") == "" {
+		return
+	}
+	var then, now map[string]any
+	r.decode(t, "quotas.json", &then)
+	u.decode("quota show", &now)
+	if diff := cmp.Diff(then, now); diff != "" {
+		t.Errorf("the quotas (-then +now):\n%s", diff)
+	}
+	for _, dir := range []string{"/many", "/team", "/team/one"} {
+		u.quotaEqualsDu(dir)
 	}
 }
 
