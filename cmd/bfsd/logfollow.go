@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/refusal"
 	"bfsd/replica/auth/atomicfile"
 )
 
@@ -148,11 +149,11 @@ func (f *logFollower) run() error {
 		return err
 	}
 	if err := f.warnOfLimits(q.Path); err != nil { // until this has worked, --timeout applies
-		return err
+		return f.noteRefusal(err, cursorText(after))
 	}
 	follower, err := audit.Follow(f.ask, q, after)
 	if err != nil {
-		return err
+		return f.noteRefusal(err, cursorText(after))
 	}
 	if err := f.save(follower.Cursor(), true); err != nil { // a wrong path fails at once
 		return err
@@ -165,7 +166,7 @@ func (f *logFollower) run() error {
 		}
 		pollErr := follower.Poll(f.printEvent)
 		if err := cmp.Or(f.save(follower.Cursor(), late > 0 || pollErr != nil), pollErr); err != nil {
-			return err
+			return f.noteRefusal(err, follower.Cursor().String())
 		}
 		select {
 		case <-again:
@@ -174,6 +175,25 @@ func (f *logFollower) run() error {
 		}
 	}
 	return nil
+}
+
+// noteRefusal returns err. If that is a refusal of the key, it first tells the reader of the JSON,
+// who may not see standard error.
+func (f *logFollower) noteRefusal(err error, cursor string) error {
+	if !f.JSON || !errors.Is(err, refusal.ErrKeyRefused) {
+		return err
+	}
+	line := noticeJSON{Time: time.Now(), Notice: audit.Refused, Message: err.Error(), Cursor: cursor}
+	_ = printJSONLine(f.out, line) // the refusal matters more than a closed pipe
+	_ = f.out.Flush()
+	return err
+}
+
+func cursorText(cursor *audit.Cursor) string {
+	if cursor == nil {
+		return ""
+	}
+	return cursor.String()
 }
 
 func (f *logFollower) warnOfLimits(path string) error {
@@ -241,7 +261,8 @@ func throughOutages[R any](p *process, call func() (R, error)) (R, error) {
 		if err == nil && waited {
 			p.tell("the cluster answers again")
 		}
-		if err == nil || exit.Code(err) != exit.NoQuorum {
+		_, mayPass := errors.AsType[refusal.RecentError](err)
+		if exit.Code(err) != exit.NoQuorum && !mayPass {
 			return result, err
 		}
 		if !waited {

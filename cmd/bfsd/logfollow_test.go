@@ -29,6 +29,7 @@ import (
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/auth"
+	"bfsd/replica/config"
 )
 
 // worldCommand is an operator's command that runs in a world, with the key of the last operator.
@@ -39,18 +40,22 @@ type worldCommand struct {
 	ended     chan error
 }
 
+func openIn(ctx context.Context, w *world.World, from *simnet.Machine, owner *config.Client) *operator.Operator {
+	o, err := operator.Open(ctx, operator.Options{
+		Config: w.Config(), Timeout: 30 * time.Second, Log: slog.New(slog.DiscardHandler), Dial: from.Start().Dial,
+		Key:     filepath.Join(clusterdir.Client(w.Dir, owner), "key"),
+		ReadKey: func(path string) (auth.Identity, error) { return clusterdir.ReadKey(path, "") },
+	})
+	w.Must(err)
+	return o
+}
+
 func startIn(w *world.World, from *simnet.Machine, line string) *worldCommand {
 	parsed, _ := parseCommand(strings.Fields(line), io.Discard, w.T.Output())
 	selected := parsed.Selected().Target.Interface().(operatorCommand)
 	w.Must(selected.checkFlags())
 	ctx, cancel := context.WithCancel(w.T.Context())
-	owner := w.Cluster.Clients[len(w.Cluster.Clients)-1]
-	o, err := operator.Open(ctx, operator.Options{
-		Config: w.Config(), Timeout: 30 * time.Second, Log: slog.New(slog.DiscardHandler), Dial: from.Start().Dial,
-		Key:     filepath.Join(clusterdir.Client(w.Dir, &owner), "key"),
-		ReadKey: func(path string) (auth.Identity, error) { return clusterdir.ReadKey(path, "") },
-	})
-	w.Must(err)
+	o := openIn(ctx, w, from, &w.Cluster.Clients[len(w.Cluster.Clients)-1])
 	c := &worldCommand{cancel: cancel, ended: make(chan error, 1)}
 	go func() {
 		err := selected.operate(&process{ctx: ctx, stdout: &c.out, stderr: &c.errs}, o)

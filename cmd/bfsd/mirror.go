@@ -15,13 +15,14 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/listen"
+	"bfsd/internal/core/refusal"
 	"bfsd/internal/server/statuspage"
 )
 
 type mirrorCmd struct {
 	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Dir     string        `required:"" placeholder:"DIR" nonempty:"" help:"The mirror. At first, an empty or a new directory."`
-	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again."`
+	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again, unless the replicas refuse the key."`
 	Status  string        `placeholder:"HOST:PORT" help:"With --every: serve the mirror's age and health at http://HOST:PORT/metrics."`
 	Verify  bool          `help:"Read the whole mirror first, and fetch what is damaged. Otherwise each run reads a part, and all within about a week."`
 	Timeout time.Duration `default:"1m" help:"Give a run up if the replicas send nothing of their state for this time (${default})."`
@@ -61,6 +62,9 @@ func (c mirrorCmd) Run(p *process) error {
 	}
 	for due := time.Tick(c.Every); ; {
 		err := c.once(p)
+		if errors.Is(err, refusal.ErrKeyRefused) {
+			return err
+		}
 		refused.Store(errors.Is(err, mirror.ErrWentBack) || errors.Is(err, dump.ErrOtherFiles))
 		if err == nil {
 			c.Verify = false

@@ -67,6 +67,7 @@ func (t *Transport) pause(d time.Duration) {
 // dial connects to a peer and serves the link until it breaks.
 func (t *Transport) dial(p *peer) error {
 	e, err := t.establish(p)
+	p.refusals.note(err)
 	if err != nil {
 		return err
 	}

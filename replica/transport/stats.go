@@ -3,6 +3,7 @@ package transport
 import (
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"bfsd/replica/wire"
 )
@@ -36,6 +37,10 @@ type PeerStats struct {
 
 	KeyTaken bool  // the peer refuses this process because another one with the same key is linked
 	Rival    Rival // the last process refused here for that reason; zero: none
+
+	// KeyRefused is for how long the peer has refused this member's key at every attempt; 0: it did
+	// not refuse the last one. The peer proves its identity first, but may lie or lag.
+	KeyRefused time.Duration
 }
 
 // counters are the atomically updated part of PeerStats.

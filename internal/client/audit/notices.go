@@ -13,6 +13,7 @@ const (
 	Off      NoticeKind = "off"      // the cluster records no changes
 	Gap      NoticeKind = "gap"      // the log was off up to Until, or a backup of that time was restored
 	Restored NoticeKind = "restored" // Command restores a snapshot; without one, the state is older than the cursor
+	Refused  NoticeKind = "refused"  // the replicas refuse the follower's key, so it ends
 )
 
 // Notice is what a Follower says beside the changes.
