@@ -13,7 +13,6 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/replica/config"
 )
 
 type gatewayRemoveCmd struct{ removeClientFlags }
@@ -53,7 +52,8 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 	if err := rollout.ForgetHost(filepath.Dir(c.Config), &removed); err != nil {
 		p.tell(fmt.Sprintf("WARNING: deploy.json may still name its host: %v", err))
 	}
-	if role == anyRole && !slices.ContainsFunc(o.Cluster.Clients, func(g config.Client) bool { return g.IsGateway() }) {
+	isOtherGateway := func(m operator.Member) bool { return m.ID != removed.ID && slices.Contains(m.Roles, "gateway") }
+	if removed.IsGateway() && !slices.ContainsFunc(members, isOtherGateway) {
 		fmt.Fprintf(p.stdout, "no gateway is left: mounts through one hang until you add another (%s gateway add NAME --config %s)\n", terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
@@ -31,7 +32,7 @@ type gatewayAddCmd struct {
 }
 
 func (gatewayAddCmd) Help() string {
-	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml. The gateway may use the exports that are open to all other gateways; bfsd export-policy changes that.
+	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml. The gateway gets the rights that all other gateways have, but is never bound to a user. The command prints these rights, and bfsd export-policy changes them.
 
 Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the client host, and start bfsd gateway there.`
 }
@@ -60,12 +61,57 @@ func (c newClientFlags) add(p *process, client config.Client) error {
 	if err != nil {
 		return err
 	}
+	fmt.Fprintf(p.stdout, "the replicas accept client %d, %s.\n\n", added.ID, added.Name)
+	if added.IsGateway() {
+		usable, closed, err := o.Rights(added.ID)
+		if err != nil {
+			return fmt.Errorf("reading its rights, which the same command prints when you repeat it: %w", err)
+		}
+		c.printRights(p, usable, closed)
+	}
 	c.explain(p, o.Cluster, added, home)
 	return nil
 }
 
+// printRights says what a new gateway may do.
+func (c newClientFlags) printRights(p *process, usable []config.Export, closed []string) {
+	if len(usable) == 0 {
+		fmt.Fprintln(p.stdout, "It has no rights yet, so nobody can mount it.")
+	}
+	for _, e := range usable {
+		fmt.Fprintf(p.stdout, "It may %s.\n", describeRights(&e))
+	}
+	for _, dir := range closed {
+		fmt.Fprintf(p.stdout, "It may not use %s.\n", shownPath(dir))
+	}
+	if len(usable) == 0 || len(closed) > 0 {
+		file := terminal.Quote(c.Config)
+		fmt.Fprintf(p.stdout, "To give it rights, save the export policy, add the gateway to front_ends, and set the policy again:\n"+
+			"  %[1]s export-policy show --config %[2]s > policy.toml\n  %[1]s export-policy set --config %[2]s policy.toml\n", terminal.OwnName(), file)
+	}
+	fmt.Fprintln(p.stdout)
+}
+
+// describeRights completes "It may" for an entry. A squashing entry must have both anonymous ids.
+func describeRights(e *config.Export) string {
+	verb, users := "read and change", "as any user, also as root"
+	if e.ReadOnly {
+		verb = "read"
+	}
+	switch e.Squash {
+	case config.SquashRoot:
+		users = fmt.Sprintf("as any user; root acts as user %d and group %d", *e.AnonUID, *e.AnonGID)
+	case config.SquashAll:
+		users = fmt.Sprintf("as user %d and group %d", *e.AnonUID, *e.AnonGID)
+	}
+	hosts := ""
+	if len(e.Machines) > 0 {
+		hosts = " for the client hosts " + strings.Join(e.Machines, ", ")
+	}
+	return fmt.Sprintf("%s %s%s, %s", verb, shownPath(e.Path), hosts, users)
+}
+
 func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.Client, home string) {
-	fmt.Fprintf(p.stdout, "the replicas accept client %d, %s.\n\n", g.ID, g.Name)
 	if onlyHere(cluster) {
 		fmt.Fprintln(p.stdout, "WARNING: it can reach the replicas from this machine alone, because their addresses are on loopback. To share the files between\n"+
 			"machines, move the replicas to four of them: bfsd member move.")

@@ -50,6 +50,8 @@ type Status struct {
 	Machines       []string `json:"machines,omitempty"`        // with certificates, that the export policy admits; at most MachinesMax
 	ServesMachines bool     `json:"serves_machines,omitempty"` // some of them may mount its NFS address
 
+	LooseExports []LooseExport `json:"loose_exports,omitempty"` // at most LooseExportsMax
+
 	Linked     []uint32    `json:"linked"`     // IDs of linked replicas
 	Suspicions []Suspicion `json:"suspicions"` // against other replicas
 

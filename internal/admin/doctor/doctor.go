@@ -114,6 +114,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	}
 	x.judge(report)
 	x.outdatedFile(report)
+	x.looseExports(report)
 	x.certificates(ctx, report)
 	return x.findings, nil
 }

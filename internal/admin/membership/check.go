@@ -88,6 +88,9 @@ func (r *run) checkExports(next group) (exposed bool, err error) {
 	}
 	now := r.operator.Cluster
 	for _, e := range policy.Exports {
+		if exports.NamesReplicas(&e, len(next)) {
+			continue // its clients can mount any replica that stays
+		}
 		for _, leaving := range now.Replicas[min(len(next), now.N()):] {
 			if name := now.FrontEndName(wire.ClientID(leaving.ID)); slices.Contains(e.FrontEnds, name) {
 				return false, fmt.Errorf("the export of %q names %s, which would leave: take it out with bfsd export-policy set", e.Path, name)

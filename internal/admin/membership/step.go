@@ -31,6 +31,9 @@ func (r *run) step() error {
 	if err := errors.Join(r.operator.SaveReplicas(), r.removeJoinKeys(r.dir, next)); err != nil {
 		return err
 	}
+	if err := r.regroupExports(next); err != nil {
+		return err
+	}
 	r.report(order)
 	r.Done++
 	return r.save(r.dir)
@@ -168,6 +171,22 @@ func (r *run) closeExports(next group) error {
 		return err
 	}
 	r.Say("Only the gateways can use the files now. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")
+	return nil
+}
+
+// regroupExports adapts the entries that name all replicas. It follows the commit, so that a
+// cancelled change leaves the exports as they were.
+func (r *run) regroupExports(next group) error {
+	if r.Before == nil || len(r.Before) == len(next) { // nil: another machine has made the change
+		return nil
+	}
+	changed, err := r.operator.Regroup(len(r.Before), len(next))
+	if err != nil {
+		return fmt.Errorf("adapting the export policy to the new replicas: %w", err)
+	}
+	if changed {
+		r.sayf("Exports that were for all %d replicas are now for all %d, unless they bind clients to one user: bfsd export-policy show prints them.", len(r.Before), len(next))
+	}
 	return nil
 }
 
