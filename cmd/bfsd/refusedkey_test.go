@@ -16,6 +16,7 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
+	"bfsd/replica/config"
 )
 
 // copyOfDirectory returns a new directory with cluster.toml and the keys in some of the working
@@ -144,6 +145,26 @@ func TestAFollowerOutlastsRestartsAndEpochsButNotItsKey(t *testing.T) {
 		if last.Notice != audit.Refused || last.Message != err.Error() || last.Cursor == "" {
 			t.Errorf("its last line: %+v", last)
 		}
+	})
+}
+
+func TestANewKeyWorksWhileReplicasLagAndRestart(t *testing.T) {
+	world.Run(t, world.Options{Empty: true}, func(t *testing.T, w *world.World) {
+		w.Replicas[3].Kill()
+		ann := openIn(t.Context(), w, w.Desk, &w.Cluster.Clients[len(w.Cluster.Clients)-1])
+		bob, _, err := ann.AddClient(config.Client{Name: "bob", Operator: true}, nil)
+		w.Must(err)
+		ann.Close()
+		for _, r := range w.Replicas[:3] {
+			r.CutPower(0)
+		}
+		for _, r := range w.Replicas[1:] { // without the primary, and with one that lacks the key
+			r.Launch()
+		}
+		o := openIn(t.Context(), w, w.Desk, bob)
+		defer o.Close()
+		_, err = o.Clients()
+		w.Must(err)
 	})
 }
 

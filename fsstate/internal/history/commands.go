@@ -50,8 +50,8 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
-	name := func(id fsop.FrontEnd) string {
-		return cmp.Or(cmp.Or(before, new(fsop.Settings)).Member(id), new(fsop.Member)).Name
+	former := func(id fsop.FrontEnd) *fsop.Member {
+		return cmp.Or(cmp.Or(before, new(fsop.Settings)).Member(id), new(fsop.Member))
 	}
 	switch o := c.Order.(type) {
 	case string:
@@ -59,15 +59,15 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	case *fsop.PolicyOrder:
 		say(true, "export-policy set: version %d", o.Replaces+1)
 	case *fsop.KeyOrder:
-		say(true, "key replace %s", name(o.Member))
+		say(true, "key replace %s", former(o.Member).Name)
 	case *fsop.SettingsOrder:
 		say(o.MaxBytes != 0, "resize --max-bytes %d", o.MaxBytes)
 		say(o.MaxInodes != 0, "resize --max-files %d", o.MaxInodes)
 		for _, id := range o.Remove {
-			say(true, "gateway remove %s", name(id))
+			say(true, "%s", t.describeRemoval(former(id)))
 		}
-		for _, m := range o.Add {
-			say(true, "gateway add %s%s%s", m.Name, strings.Repeat(" --operator", int(fsop.Flag(m.Operator))), strings.Repeat(" --backup", int(fsop.Flag(m.Backup))))
+		for i := range o.Add {
+			say(true, "%s", t.describeAddition(&o.Add[i]))
 		}
 	case *fsop.QuotaOrder:
 		say(o.Off, "quota off")
@@ -103,4 +103,26 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	for _, text := range parts {
 		t.Add(fsop.SourceCommands, fsop.Record{Change: fsop.Commanded, Name: c.By, ToName: text[:min(len(text), commandMax)]})
 	}
+}
+
+func (t *Table) describeAddition(m *fsop.Member) string {
+	namesRoles := t.State.Rules >= fsop.RulesMemberRecords
+	switch {
+	case namesRoles && m.Operator && !m.Backup:
+		return "operator add " + m.Name
+	case namesRoles && m.Backup && !m.Operator:
+		return "backup add-key " + m.Name
+	}
+	return "gateway add " + m.Name + strings.Repeat(" --operator", int(fsop.Flag(m.Operator))) + strings.Repeat(" --backup", int(fsop.Flag(m.Backup)))
+}
+
+func (t *Table) describeRemoval(m *fsop.Member) string {
+	namesRoles := t.State.Rules >= fsop.RulesMemberRecords
+	switch {
+	case namesRoles && m.Operator:
+		return "operator remove " + m.Name
+	case namesRoles && m.Backup:
+		return "backup remove-key " + m.Name
+	}
+	return "gateway remove " + m.Name
 }

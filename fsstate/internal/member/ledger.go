@@ -51,7 +51,7 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 	t.storeParts(ledgerPart, b)
 	t.roster.Ledger = next
 	if m := t.roster.Settings.Member(via); m != nil && m.Operator {
-		t.Command = Command{m.Name, "member: another plan for the replicas"}
+		t.Command = Command{m.Name, t.describe(before, command)}
 	}
 	if next.Ends(t.Epoch) && !before.Ends(t.Epoch) {
 		t.Command.Order = "member: the replicas change"
@@ -59,6 +59,15 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 		t.effects.Invalidate() // no replica seals the epoch while a read lease is in force
 	}
 	return fsop.OK
+}
+
+// describe returns the audit log's text for a command that a ledger has accepted.
+func (t *Table) describe(l fsop.Ledger, command []byte) string {
+	d, describes := l.(fsop.LedgerDescriber)
+	if describes && t.super.Rules >= fsop.RulesMemberRecords {
+		return d.Describe(command)
+	}
+	return "member: another plan for the replicas"
 }
 
 // dropRetiredVotes runs with the order, because the start of an epoch may change no stored byte.
