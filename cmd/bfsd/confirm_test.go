@@ -37,6 +37,12 @@ func TestOnlyATerminalIsAskedBeforeSnapshotsAreDeleted(t *testing.T) {
 	} {
 		typeOnTerminal(t, dir, bfsd+" snapshot delete "+c.flags, c.typed, c.code, c.want)
 	}
+
+	// timeout(1) leaves the foreground, unless it leads the terminal's session or is told to stay.
+	s.Run("snapshot", "create", "last", "--config", file)
+	remove := " -k 1 60 " + bfsd + " snapshot delete last; exit $?"
+	typeOnTerminal(t, dir, "timeout --foreground"+remove, "n\n", exit.Usage, "Go on?")
+	typeOnTerminal(t, dir, "timeout"+remove, "n\n", exit.OK, "deleted")
 }
 
 func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {

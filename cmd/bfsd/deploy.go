@@ -14,17 +14,20 @@ import (
 )
 
 type deployCmd struct {
-	Members   []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
-	Config    string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	DryRun    bool          `help:"Check the hosts, and print the plan."`
-	User      string        `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
-	Skip      []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
-	Program   []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
-	Yes       bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while ssh needs files on NFS."`
-	Pause     bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
-	Restore   bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
-	Overwrite bool          `name:"force" aliases:"overwrite" help:"Install cluster.toml although it drops clients of the replicas' files, or a host's file has changed. Also allow --pause and --restore with a cluster directory on NFS."`
-	Timeout   time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
+	Members       []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
+	Config        string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	DryRun        bool          `help:"Check the hosts, and print the plan."`
+	User          string        `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
+	Skip          []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
+	Program       []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
+	Yes           bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
+	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
+	Restore       bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
+	Drop          []uint32      `placeholder:"ID" help:"Install cluster.toml although it lacks these clients, which the replicas' files have. That revokes them, and an operator permanently."`
+	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
+	Force         bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
+	Overwrite     bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
+	Timeout       time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
 }
 
 func (deployCmd) Help() string {
@@ -47,7 +50,8 @@ func (c deployCmd) Run(p *process) error {
 	}
 	whole, err := rollout.Run(p.ctx, rollout.Options{
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
-		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Overwrite: c.Overwrite, Yes: c.Yes, Timeout: c.Timeout,
+		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Yes: c.Yes, Timeout: c.Timeout,
+		Drop: c.Drop, ReplaceConfig: c.ReplaceConfig, Overwrite: c.Force || c.Overwrite,
 		Out: p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
 		Caution: func(risk string) error { return c.caution(p, risk) },
 	})
@@ -85,7 +89,10 @@ func (c deployCmd) caution(p *process, risk string) error {
 		p.tell("WARNING: " + risk)
 		return nil
 	}
-	return p.confirm(risk)
+	if !p.agrees(risk) {
+		return exit.With(exit.Usage, errors.New("nothing was changed; if none of these files is on bfsd, repeat the command and answer y"))
+	}
+	return p.ctx.Err()
 }
 
 // deployCommand is the command that other commands print as the next step.

@@ -14,9 +14,12 @@ var (
 	accessFlags      = regexp.MustCompile(`\s--(dir|key|config|passphrase-file)[= ]\s*(\S+)`)
 	accessDirectives = []string{
 		"User", "Group", "SupplementaryGroups", "StateDirectory", "ReadWritePaths", "BindPaths",
-		"LoadCredential", "LoadCredentialEncrypted",
+		"LoadCredential", "LoadCredentialEncrypted", "EnvironmentFile",
 	}
 )
+
+// passphraseVariable names the file that opens an encrypted key. Other variables give no access.
+const passphraseVariable = "BFSD_PASSPHRASE_FILE="
 
 // directives maps the names in a systemd unit to their values. Sections do not matter here.
 type directives map[string][]string
@@ -43,6 +46,11 @@ func (u directives) accessFlags() (flags []string) {
 	return flags
 }
 
+// passphraseSettings returns the values of Environment that set passphraseVariable.
+func (u directives) passphraseSettings() []string {
+	return slices.DeleteFunc(slices.Clone(u["Environment"]), func(value string) bool { return !strings.Contains(value, passphraseVariable) })
+}
+
 // lostLines returns the lines that a drop-in needs, so that a service still reaches its data and its
 // key when next replaces the installed unit.
 func lostLines(installed, next, dropIns directives) (lines []string) {
@@ -53,6 +61,11 @@ func lostLines(installed, next, dropIns directives) (lines []string) {
 		kept := slices.Concat(next.words(name), dropIns.words(name))
 		if onlyIn(installed.words(name), kept, "") != nil {
 			lines = append(lines, name+"="+strings.Join(installed[name], " "))
+		}
+	}
+	if len(next.passphraseSettings())+len(dropIns.passphraseSettings()) == 0 {
+		for _, value := range installed.passphraseSettings() {
+			lines = append(lines, "Environment="+value)
 		}
 	}
 	return lines

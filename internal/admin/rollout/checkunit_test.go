@@ -26,6 +26,9 @@ func TestWhichEditsOfAUnitNeedADropIn(t *testing.T) {
 		"an unrelated drop-in":   {movedUnit(), "LimitNOFILE=9\n", "--dir /big/replica-2"},
 		"a linked store":         {shipped + "ReadWritePaths=/big\n", movedDropIn, " /big"},
 		"linked, with a drop-in": {shipped + "ReadWritePaths=/big\n", "ReadWritePaths=/big\n", ""},
+		"a variable":             {shipped + "Environment=GOGC=50\n", "", ""},
+		"a passphrase":           {shipped + `Environment="BFSD_PASSPHRASE_FILE=/a b"`, "Environment=GOGC=50\n", `=/a b"`},
+		"a file of variables":    {shipped + "EnvironmentFile=/etc/default/bfsd\n", "", "/etc/default/bfsd"},
 		"another user":           {edited("User=bfsd", "User=ann"), "", "User=ann"},
 	} {
 		parse := func(text string) directives { return parseUnit([]byte(text), "2") }
@@ -87,4 +90,13 @@ func TestAReplicasOwnUnitMayNameItsMovedData(t *testing.T) {
 	kit.Write(t, root+"/etc/systemd/system/bfsd-replica@0.service", movedUnit(), 0o644)
 	w.edit(editShared)
 	w.deploySaying(Options{Pause: true, DryRun: true}, "result: <nil>")
+}
+
+// Since 0.10 a service can name its passphrase in the environment.
+func TestAPassphraseInAUnitsEnvironmentNeedsADropIn(t *testing.T) {
+	shipped := string(embedded()[unitFiles[roleReplica]])
+	edited := strings.Replace(shipped, "User=bfsd", "Environment=BFSD_PASSPHRASE_FILE=/etc/bfsd/phrase\nUser=bfsd", 1)
+	if lostLines(parseUnit([]byte(edited), "2"), parseUnit([]byte(shipped), "2"), nil) == nil {
+		t.Error("deploy would replace the unit, and the replica could not open its key")
+	}
 }

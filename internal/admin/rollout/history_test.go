@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -28,6 +29,7 @@ import (
 //  4. The advice leads to the wanted state, and none rests on the word of f hosts.
 //  5. A run that ends without a quorum says so, and the command that it advises restores the quorum.
 //  6. No sound host is blamed.
+//  7. A run with a flag that a refusal advised does no harm that another guard would have refused.
 //
 // BFSD_SIZE is the number of histories, and BFSD_SEED the first.
 func TestHistories(t *testing.T) {
@@ -42,6 +44,7 @@ func TestHistories(t *testing.T) {
 			for range 3 {
 				h.change()
 			}
+			h.keepAdvisedFlags()
 		})
 	}
 }
@@ -107,6 +110,68 @@ func (h history) colleagueDeploys() {
 	}
 	h.dir.file = theirs.file
 	h.dir.notes = theirs.notes
+}
+
+// colleagueEdits deploys an edit from a copy of the directory.
+func (w *model) colleagueEdits(edit func(*config.Cluster)) {
+	w.dir = &modelDir{file: w.home.file.edited(edit), notes: w.home.notes}
+	w.obey(Options{})
+	w.dir = w.home
+}
+
+// hazard is a situation in which some guards object.
+type hazard struct {
+	arrange  func()
+	problems []string // a part of each guard's message
+}
+
+// newHazard returns a random one. A client that it adds gets this number.
+func (h history) newHazard(id wire.ClientID) hazard {
+	const changed = "did not come from here"
+	lacks := fmt.Sprintf("lacks the clients [%d]", id)
+	isOperator := h.IntN(2) == 0
+	add := func(c *config.Cluster) {
+		c.Clients = append(c.Clients, config.Client{ID: id, Name: fmt.Sprint("client", id), Operator: isOperator})
+	}
+	hazards := []hazard{
+		{func() { h.edit(editShared) }, []string{"must stop together"}},
+		{func() { h.colleagueEdits(editOwn) }, []string{changed}},
+		{func() { h.colleagueEdits(add) }, []string{changed, lacks}},
+		{func() {
+			h.edit(add)
+			h.obey(Options{})
+			h.edit(func(c *config.Cluster) { c.Clients = c.Clients[:len(c.Clients)-1] })
+		}, []string{lacks}},
+	}
+	return hazards[h.IntN(len(hazards))]
+}
+
+// keepAdvisedFlags is a script that gains each flag that a refusal advises, and loses none. A guard
+// that has not advised its flag yet must still refuse.
+func (h history) keepAdvisedFlags() {
+	onNFS := h.IntN(2) == 0
+	h.prepare = func(d *deployment) { d.dirOnNFS = onNFS }
+	var script Options
+	overridden := map[string]bool{}
+	for i := range 3 {
+		next := h.newHazard(wire.ClientID(200 + i))
+		next.arrange()
+		err := h.deploy(script)
+		for _, problem := range next.problems {
+			refused := isRefusal(err) && strings.Contains(err.Error(), problem)
+			if !refused && !overridden[problem] {
+				h.failf("rule 7: the flags of other guards have overridden %q", problem)
+			}
+			overridden[problem] = true
+		}
+		for tries := 0; err != nil; tries++ {
+			if tries == 2 {
+				h.failf("rule 4: the advice leads nowhere")
+			}
+			script.addFlagsIn(err.Error())
+			err = h.deploy(script)
+		}
+	}
 }
 
 // underFaults deploys while hosts fail and runs are killed, and again once the hosts are repaired.
@@ -178,6 +243,19 @@ func dropLaptops(c *config.Cluster) { c.Clients = c.Clients[:3] }
 
 var advicePattern = regexp.MustCompile(`--skip (\S+)|gateway remove (\d+)|systemctl edit bfsd-replica@(\d)`)
 
+var dropPattern = regexp.MustCompile(`--drop (\d+)`)
+
+// addFlagsIn sets each override that a message names.
+func (o *Options) addFlagsIn(message string) {
+	o.Pause = o.Pause || strings.Contains(message, "--pause")
+	o.ReplaceConfig = o.ReplaceConfig || strings.Contains(message, "--replace-config")
+	o.Overwrite = o.Overwrite || strings.Contains(message, "--force")
+	for _, match := range dropPattern.FindAllStringSubmatch(message, -1) {
+		id, _ := strconv.Atoi(match[1])
+		o.Drop = append(o.Drop, uint32(id))
+	}
+}
+
 // obey deploys from a current directory, and follows the advice until a run succeeds.
 func (w *model) obey(o Options) {
 	for range 12 {
@@ -196,8 +274,7 @@ func (w *model) obey(o Options) {
 		if w.run.dirFailure != nil {
 			w.dirFault = ""
 		}
-		o.Pause = o.Pause || strings.Contains(said, "--pause")
-		o.Overwrite = o.Overwrite || strings.Contains(said, "add --force")
+		o.addFlagsIn(said)
 		for _, advice := range advicePattern.FindAllStringSubmatch(said, -1) {
 			if host := w.hosts[advice[1]]; host != nil && host.fault != "" && !slices.Contains(o.Skip, advice[1]) {
 				o.Skip = append(o.Skip, advice[1])
@@ -221,13 +298,12 @@ func (w *model) restoreQuorum() error {
 	_, line, _ := strings.Cut(w.said, restoreAdvice)
 	line, _, _ = strings.Cut(line, "\n")
 	var o Options
-	flags := map[string]*bool{"--pause": &o.Pause, "--restore": &o.Restore, "--force": &o.Overwrite}
-	for word := range strings.FieldsSeq(strings.ReplaceAll(line, "--skip ", "--skip=")) {
+	o.addFlagsIn(line)
+	o.Restore = strings.Contains(line, "--restore")
+	for word := range strings.FieldsSeq(strings.NewReplacer("--skip ", "--skip=", "--drop ", "--drop=").Replace(line)) {
 		if name, ok := strings.CutPrefix(word, "--skip="); ok {
 			o.Skip = append(o.Skip, name)
-		} else if flag := flags[word]; flag != nil {
-			*flag = true
-		} else {
+		} else if !strings.HasPrefix(word, "--") {
 			o.Members = append(o.Members, word)
 		}
 	}

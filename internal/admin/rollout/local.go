@@ -110,19 +110,14 @@ func toolsOnNFS() (found []string) {
 // mayStopService reports whether the flags let this run take the file system down.
 func (d *deployment) mayStopService() bool { return d.Pause || d.Restore }
 
-// checkDirectory refuses an outage during which the cluster directory may be unreadable: no further
-// run could end it. Nothing tells a mount of this cluster from one of another NFS server.
-func (d *deployment) checkDirectory() {
-	stopping := those(d.voters(), func(m *member) bool { return m.runs() && d.differs(m) })
-	if d.dirOnNFS && d.mayStopService() && len(stopping) > 0 && !d.Overwrite {
-		d.object("the cluster directory is on NFS. If that is bfsd, it hangs while the replicas are stopped: move it to a local disk. If it is on another NFS server, add --force")
-	}
-}
-
-// neededOnNFS names what ssh needs from NFS, here and on the replicas' hosts. Many sites have their
-// home directories on another NFS server, so this is a reason to ask, and not to refuse.
+// neededOnNFS names what a run needs from NFS, here and on the replicas' hosts. Nothing tells a mount
+// of this cluster from one of another NFS server, on which many sites have their home directories.
+// So this is a reason to ask, and not to refuse.
 func (d *deployment) neededOnNFS() []string {
 	needed := slices.Clone(d.toolsOnNFS)
+	if d.dirOnNFS {
+		needed = slices.Insert(needed, 0, "the cluster directory")
+	}
 	for _, m := range d.voters() {
 		if m.host.has("home-on-nfs") {
 			needed = append(needed, "the home directory of "+m.login)

@@ -164,7 +164,8 @@ func (w *model) load(o Options) *deployment {
 }
 
 func (w *model) deploy(o Options) error {
-	fmt.Fprintf(&w.log, "\n$ deploy %v skip=%v pause=%v restore=%v overwrite=%v\n", o.Members, o.Skip, o.Pause, o.Restore, o.Overwrite)
+	fmt.Fprintf(&w.log, "\n$ deploy %v skip=%v pause=%v restore=%v drop=%v replace=%v overwrite=%v\n",
+		o.Members, o.Skip, o.Pause, o.Restore, o.Drop, o.ReplaceConfig, o.Overwrite)
 	ctx, kill := context.WithCancel(w.t.Context())
 	defer kill()
 	w.kill = kill

@@ -85,7 +85,7 @@ func (d *deployment) nfsQuestion(voters []*member) string {
 	if len(needed) == 0 || !slices.ContainsFunc(awaiting(voters, install), (*member).runs) {
 		return ""
 	}
-	return fmt.Sprintf("This run needs files on NFS: %s. If they are on bfsd, it hangs once the replicas have stopped, and cannot start them again.", strings.Join(needed, ", "))
+	return fmt.Sprintf("This run needs files on NFS: %s. If they are on bfsd, it hangs once the replicas have stopped, and cannot start them again: move them to a local disk first.", strings.Join(needed, ", "))
 }
 
 // nextAfterFailure starts the replicas that are down. It restarts none: the new files may be the cause.

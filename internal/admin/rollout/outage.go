@@ -115,6 +115,10 @@ func (d *deployment) command(members, skip []string, pause bool) string {
 	if d.Restore {
 		args = append(args, "--restore")
 	}
+	args = append(args, dropFlags(d.Drop)...)
+	if d.ReplaceConfig {
+		args = append(args, "--replace-config")
+	}
 	if d.Overwrite {
 		args = append(args, "--force")
 	}

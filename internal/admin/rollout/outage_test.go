@@ -97,6 +97,7 @@ func TestAFullDirectoryStopsARunUnlessTheQuorumIsLost(t *testing.T) {
 func TestAnOutageNeedsConsentIfSSHNeedsNFS(t *testing.T) {
 	for needed, arrange := range map[string]func(*model){
 		"/home/ann/.ssh":                   preparing(func(d *deployment) { d.toolsOnNFS = []string{"/home/ann/.ssh"} }),
+		"the cluster directory":            preparing(func(d *deployment) { d.dirOnNFS = true }),
 		"the home directory of r0.example": hostSays("home-on-nfs", "yes"),
 	} {
 		withCluster(t, func(w *model) {
@@ -106,19 +107,12 @@ func TestAnOutageNeedsConsentIfSSHNeedsNFS(t *testing.T) {
 			w.edit(editShared)
 			w.deploySaying(Options{Pause: true, Caution: errors.New}, fmt.Sprintf("needs files on NFS: %s.", needed))
 			w.wantDeployed(0)
+			if strings.Contains(w.said, "--yes") {
+				w.failf("the advice would also let the feature level rise")
+			}
 			kit.Must(w.t, w.deploy(Options{Pause: true, Confirm: errors.New})) // a script without --yes
 		})
 	}
-}
-
-func TestForceAllowsAnOutageWithADirectoryOnAnotherNFSServer(t *testing.T) {
-	withCluster(t, func(w *model) {
-		w.prepare = func(d *deployment) { d.dirOnNFS = true }
-		w.edit(editShared)
-		w.deploySaying(Options{Pause: true}, "add --force")
-		kit.Must(w.t, w.deploy(Options{Pause: true, Overwrite: true}))
-		w.wantDeployed(4)
-	})
 }
 
 func TestAFirstInstallationThatIsRefusedReportsNoOutage(t *testing.T) {

@@ -77,7 +77,7 @@ var refusals = map[string]struct {
 		w.edit(addStranger)
 		w.clients.Removed = []uint32{150}
 	}},
-	"added-client": {"bfsd gateway remove 103", Options{Overwrite: true}, func(w *model) {
+	"added-client": {"bfsd gateway remove 103", Options{Overwrite: true, Drop: []uint32{103}}, func(w *model) {
 		w.addLaptop()
 		w.edit(dropLaptops)
 	}},
@@ -145,16 +145,11 @@ var refusals = map[string]struct {
 	"neighbours-unit": {"systemctl edit bfsd-replica@0", only("desk"), func(w *model) {
 		w.says("desk", "replica", "replica-0", "unit-of-replica-0", base64.StdEncoding.EncodeToString([]byte(movedUnit())))
 	}},
-	"moved-data":     {"its data is in /big/replica-0", Options{}, func(w *model) { w.replicas[0].moved = true }},
-	"pause-from-nfs": {"move it to a local disk", Options{Pause: true}, preparing(func(d *deployment) { d.dirOnNFS = true })},
-	"restore-from-nfs": {"move it to a local disk", Options{Restore: true}, func(w *model) {
-		w.importBackup()
-		w.prepare = func(d *deployment) { d.dirOnNFS = true }
-	}},
-	"read-only": {"is read-only", Options{}, hostHas(readOnly)},
-	"no-stat":   {"does not tell the free space", Options{}, hostSays("/root", "")},
-	"space":     {"free some space", Options{}, hostSays("/root", "1 4096 1 0 0")},
-	"inodes":    {"1 inode left", Options{}, hostSays("/root", "1 4096 99999 100 1")},
+	"moved-data": {"its data is in /big/replica-0", Options{}, func(w *model) { w.replicas[0].moved = true }},
+	"read-only":  {"is read-only", Options{}, hostHas(readOnly)},
+	"no-stat":    {"does not tell the free space", Options{}, hostSays("/root", "")},
+	"space":      {"free some space", Options{}, hostSays("/root", "1 4096 1 0 0")},
+	"inodes":     {"1 inode left", Options{}, hostSays("/root", "1 4096 99999 100 1")},
 }
 
 func TestRefusals(t *testing.T) {

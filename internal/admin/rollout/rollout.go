@@ -14,6 +14,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,17 +30,21 @@ import (
 
 // Options are the arguments and flags of bfsd deploy, which errors name.
 type Options struct {
-	Config    string
-	Members   []string // MEMBER or MEMBER=HOST
-	Skip      []string
-	Programs  []string
-	User      string
-	DryRun    bool
-	Pause     bool
-	Restore   bool
-	Overwrite bool
-	Yes       bool // only for advice: Confirm asks
-	Timeout   time.Duration
+	Config   string
+	Members  []string // MEMBER or MEMBER=HOST
+	Skip     []string
+	Programs []string
+	User     string
+	DryRun   bool
+	Pause    bool
+	Restore  bool
+	Yes      bool // only for advice: Confirm asks
+	Timeout  time.Duration
+
+	// Each guard against an outdated cluster.toml has its own override.
+	Drop          []uint32 // clients that cluster.toml may lack
+	ReplaceConfig bool     // a host's file may have come from elsewhere
+	Overwrite     bool     // the older --force, which is both, for any client; no message advises it
 
 	Out     io.Writer
 	Confirm func(effect string) error // before a step that cannot be undone
@@ -69,6 +74,8 @@ type deployment struct {
 	problems []string        // of the checks
 	failure  error           // of the steps so far
 	agreed   map[action]bool // questions that the user has answered
+
+	dropsOperator bool // the flags lift the guard of deploy/install against revoking an operator
 
 	announced    bool    // a step that may stop the file system has begun
 	disturbed    *member // the replica that a step may have stopped since the latest report; else nil
@@ -247,7 +254,7 @@ func (d *deployment) check(ctx context.Context) error {
 	}
 	d.checkFiles()
 	d.checkRestarts()
-	d.checkDirectory()
+	d.dropsOperator = d.Overwrite || slices.ContainsFunc(d.Drop, d.isOperator)
 	return nil
 }
 
