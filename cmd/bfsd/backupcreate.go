@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"time"
@@ -21,6 +22,7 @@ type backupCreateCmd struct {
 	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify."`
 	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd backup restore accepts it only without --trust."`
 	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
+	JSON     bool          `name:"json" help:"Print the result as one JSON object. With --output - it goes to standard error, like the text."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
 	keyFlags
 }
@@ -51,15 +53,10 @@ func (c backupCreateCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	at, problems, said := done.At, done.Problems, c.result(done.At, done.Signers)
-	if c.Snapshot != "" {
-		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
+	if err := c.print(p, done); err != nil {
+		return err
 	}
-	out := p.stdout
-	if c.Output == "-" { // the archive has gone there
-		out = p.stderr
-	}
-	fmt.Fprintf(out, "%s: %s written, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
+	at, problems := done.At, done.Problems
 	if at.Missing != 0 {
 		return fmt.Errorf("the backup is written, but all changes from batch %d on are missing, because replica %d's disk lacks that batch; back up another replica's disk, too", at.Missing, *c.Stopped)
 	}
@@ -72,6 +69,41 @@ func (c backupCreateCmd) Run(p *process) error {
 	if done.Lost > 0 {
 		return fmt.Errorf("the backup is written, but has zeros for %s that replica %d's disk has lost, as listed above; back up another replica's disk, too", terminal.Size(done.Lost), *c.Stopped)
 	}
+	return nil
+}
+
+// createdBackup is the output of bfsd backup create --json.
+type createdBackup struct {
+	Archive      string `json:"archive"`
+	ArchiveBytes uint64 `json:"archive_bytes"`
+	Inodes       uint64 `json:"inodes"`
+	Checkpoint   uint64 `json:"checkpoint"` // the last batch in the archive
+	Root         string `json:"root"`
+	Snapshot     string `json:"snapshot,omitempty"`
+	Signed       bool   `json:"signed"`        // replicas have signed all that the archive has
+	LostBytes    uint64 `json:"lost_bytes"`    // the archive has zeros for them
+	MissingBatch uint64 `json:"missing_batch"` // the first that the replica's disk lacks; else 0
+	Problems     int    `json:"problems"`      // broken invariants of the file system
+}
+
+func (c backupCreateCmd) print(p *process, done *dump.Exported) error {
+	out := p.stdout
+	if c.Output == "-" { // the archive has gone there
+		out = p.stderr
+	}
+	if c.JSON {
+		return (&process{stdout: out}).printJSON(createdBackup{
+			Archive: c.Output, ArchiveBytes: done.Bytes, Inodes: done.Files,
+			Checkpoint: uint64(done.At.Seq), Root: hex.EncodeToString(done.Root[:]),
+			Snapshot: c.Snapshot, Signed: !done.Signers.None() && c.Snapshot == "",
+			LostBytes: done.Lost, MissingBatch: uint64(done.At.Missing), Problems: len(done.Problems),
+		})
+	}
+	said := c.result(done.At, done.Signers)
+	if c.Snapshot != "" {
+		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
+	}
+	fmt.Fprintf(out, "%s: %s written, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
 	return nil
 }
 

@@ -50,7 +50,7 @@ var conventions = map[string]convention{
 	"version":      {printsData, ""},
 	"completion":   {args: "bash"},
 
-	"put":                {irreversible, "--key gateway-103/key --delete few /home"},
+	"put":                {printsData | irreversible, "--key gateway-103/key --delete few /home"},
 	"snapshot list":      {printsData, ""},
 	"snapshot create":    {0, "second"},
 	"snapshot diff":      {printsData, "first"},
@@ -59,7 +59,7 @@ var conventions = map[string]convention{
 	"snapshot delete":    {irreversible, "first"},
 	"snapshot schedule":  {printsData | irreversible, "--every 1h --hourly 7"},
 	"snapshot directory": {printsData, ""},
-	"backup create":      {0, "--output new.tar"},
+	"backup create":      {printsData, "--output new.tar --force"},
 	"backup verify":      {printsData, "backup.tar --trust cluster.toml"},
 	"backup restore":     {0, "backup.tar --dir new --hosts a,b,c,d"},
 	"backup add-key":     {0, "tape"},
@@ -78,7 +78,7 @@ var conventions = map[string]convention{
 	"quota show":            {printsData, ""},
 	"quota set":             {0, "--dir /home --max-files 100"},
 	"quota off":             {irreversible, ""},
-	"resize":                {0, "--max-bytes 1GiB"},
+	"resize":                {printsData, "--max-bytes 1GiB"},
 
 	"member list":        {printsData, ""},
 	"member replace":     {irreversible, "2 --host 127.0.0.9"},
@@ -222,7 +222,7 @@ func TestASuggestedFlagIsCloseAndChangesNothing(t *testing.T) {
 	slices.Sort(attempts)
 	attempts = slices.Compact(attempts)
 	changing := strings.Fields("yes force on off all up-to delete reset restore pause cancel undo discard despite replace replace-client " +
-		"new-store days max-bytes max-files every hourly daily weekly default to skip trust-local-users")
+		"drop replace-config clear-export new-store days max-bytes max-files every hourly daily weekly default to skip trust-local-users")
 	for name, command := range commands {
 		for _, attempt := range attempts {
 			meant := suggestFlag("--"+attempt, command.Flags)
@@ -249,7 +249,8 @@ func TestARelativePathInTheClusterIsRefusedInOneWording(t *testing.T) {
 	t.Chdir(initCluster(t))
 	_, want := clusterPath("home/ann")
 	for _, line := range []string{
-		"audit log", "lock list", "put --key gateway-100/key .", "snapshot restore first", "snapshot restore first /a --to",
+		"audit log", "lock list", "put --key gateway-100/key .", "put --key gateway-100/key . /a --clear-export",
+		"snapshot restore first", "snapshot restore first /a --to",
 		"quota show --dir", "quota set --max-files 9 --dir", "quota set --max-files 9 --each", "quota set --max-files 9 --export", "machine add desk --export",
 	} {
 		if code, _, errs := cliRun(t, append(strings.Fields(line), "home/ann", "--timeout", "1s")...); code == 0 || !strings.Contains(errs, want.Error()) {

@@ -21,11 +21,13 @@ type putCmd struct {
 	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
-	Yes            bool          `help:"Do not ask before --delete deletes most files. Only a terminal is asked."`
-	Force          bool          `help:"Let --delete begin without counting or asking, even if the path or an export keeps none of its files. An empty source is still refused."`
+	Yes            bool          `help:"Do not ask before --delete deletes most files. The command asks only in the foreground of a terminal."`
+	ClearExport    []string      `sep:"none" placeholder:"PATH" help:"Let --delete go on although this export keeps none of its files. An empty source is still refused. Repeat it for several exports."`
+	Force          bool          `hidden:"" help:"The older form of --yes together with --clear-export for every export. It also lets the target lose all its files."`
 	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns. One that matches nothing gets a warning."`
 	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`
 	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ. Those that only the cluster has fail it only with --delete."`
+	JSON           bool          `name:"json" help:"Print the result as one JSON object. The names that --dry-run would delete go to standard error."`
 	Timeout        time.Duration `default:"30s" help:"Give up if the cluster's first answer takes longer (${default})."`
 }
 
@@ -48,6 +50,10 @@ func (c putCmd) Run(p *process) error {
 	if err := put.RefuseWholePaths(c.Exclude, c.Source, target); err != nil {
 		return exit.With(exit.Usage, fmt.Errorf("--exclude: %w", err))
 	}
+	cleared, err := c.clearedExports()
+	if err != nil {
+		return exit.With(exit.Usage, err)
+	}
 	conn, err := connect.Dial(connect.Options{Config: c.Config, Key: c.Key, ReadKey: keyFlags{PassphraseFile: c.PassphraseFile}.read, Log: p.log})
 	if err != nil {
 		return err
@@ -60,9 +66,12 @@ func (c putCmd) Run(p *process) error {
 
 	prints, answers, ended := make(chan func()), make(chan error), make(chan error)
 	o := put.Options{
-		Source: c.Source, Target: target, Delete: c.Delete, Force: c.Force, Exclude: exclude, Timeout: c.Timeout,
+		Source: c.Source, Target: target, Delete: c.Delete, Force: c.Force, Clear: cleared, Exclude: exclude, Timeout: c.Timeout,
 		Tell: func(text string) { prints <- func() { fmt.Fprintln(p.stderr, text) } },
 		Plan: func(text string) { prints <- func() { fmt.Fprintln(p.stdout, text) } },
+	}
+	if c.JSON {
+		o.Plan = o.Tell
 	}
 	var declined error // the answer to the question
 	if !c.Yes {
@@ -82,12 +91,23 @@ func (c putCmd) Run(p *process) error {
 	err = watchPut(p, &stats, prints, ended)
 	refused := declined != nil || errors.Is(err, put.ErrRefused)
 	if stats.Done.Files.Load() > 0 && ctx.Err() == nil && !refused {
-		fmt.Fprintln(p.stdout, c.summary(&stats)+c.extras(stats.Extra.Load()))
+		err = errors.Join(err, c.printResult(p, &stats))
 	}
 	if n := stats.Excluded.Load(); n > 0 {
 		p.tell(fmt.Sprintf("--exclude has left out %d of the source's names, with all below them", n))
 	}
 	return err
+}
+
+func (c putCmd) clearedExports() (paths []string, err error) {
+	for _, typed := range c.ClearExport {
+		path, err := clusterPath(typed)
+		if err != nil {
+			return nil, fmt.Errorf("--clear-export: %w", err)
+		}
+		paths = append(paths, path)
+	}
+	return paths, nil
 }
 
 // watchPut runs prints and shows progress until a run ends. A terminal has one line of progress, and
@@ -119,6 +139,39 @@ func watchPut(p *process, s *put.Stats, prints <-chan func(), ended <-chan error
 
 func amount(t *put.Tally) string {
 	return fmt.Sprintf("%s (%s)", terminal.Inodes(t.Files.Load()), terminal.Size(t.Bytes.Load()))
+}
+
+func (c putCmd) printResult(p *process, s *put.Stats) error {
+	if c.JSON {
+		return p.printJSON(c.resultAsJSON(s))
+	}
+	fmt.Fprintln(p.stdout, c.summary(s)+c.extras(s.Extra.Load()))
+	return nil
+}
+
+// resultAsJSON has the numbers of summary and extras. docs/moving.md lists the fields.
+func (c putCmd) resultAsJSON(s *put.Stats) map[string]uint64 {
+	seen, problems := s.Done.Files.Load(), s.Problems.Load()
+	result := map[string]uint64{"inodes": seen, "problems": problems, "excluded": s.Excluded.Load()}
+	switch {
+	case c.Check:
+		result["equal"] = seen - problems
+		result["only_in_cluster"] = s.Extra.Load()
+		return result
+	case c.DryRun:
+		result["needed_inodes"] = s.Need.Files.Load()
+		result["needed_bytes"] = s.Need.Bytes.Load()
+		result["free_inodes"] = s.Free.Files.Load()
+		result["free_bytes"] = s.Free.Bytes.Load()
+	default:
+		result["written_bytes"] = s.Changed.Bytes.Load()
+	}
+	result["copied"] = s.Changed.Files.Load()
+	result["deleted"] = 0
+	if c.Delete {
+		result["deleted"] = s.Extra.Load()
+	}
+	return result
 }
 
 // extras returns the summary's line about files that only the cluster had, if it needs one.

@@ -14,6 +14,7 @@ type resizeCmd struct {
 	operatorFlags
 	MaxBytes parse.Bytes `placeholder:"SIZE" help:"Bytes of file data, such as 8GiB or 8589934592."`
 	MaxFiles uint64      `placeholder:"N" help:"Files, directories and everything else with an inode."`
+	JSON     bool        `name:"json" help:"Print one JSON object instead of text."`
 }
 
 func (resizeCmd) Help() string {
@@ -32,12 +33,22 @@ func (c resizeCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
+	var warning string
+	if c.MaxBytes != 0 {
+		warning = sizing.WarningHere(now.MaxBytes, sizing.ReplicasHere(o.Cluster), o.Cluster.Durability)
+	}
+	if c.JSON {
+		if warning != "" {
+			p.tell("WARNING: " + warning)
+		}
+		return p.printJSON(map[string]uint64{"bytes": now.Bytes, "bytes_max": now.MaxBytes, "files": now.Inodes, "files_max": now.MaxInodes})
+	}
 	fmt.Fprintf(p.stdout, "the file system can hold %s and %s; %s and %d are in use\n", terminal.Size(now.MaxBytes), terminal.Count(now.MaxInodes, "inode"), terminal.Size(now.Bytes), now.Inodes)
 	if c.MaxBytes != 0 {
 		fmt.Fprintf(p.stdout, "when it is full, each replica needs %s\n", sizing.NeedsOf(o.Cluster, now.MaxBytes, 1))
-		if warning := sizing.WarningHere(now.MaxBytes, sizing.ReplicasHere(o.Cluster), o.Cluster.Durability); warning != "" {
-			fmt.Fprintf(p.stdout, "WARNING: %s\n", warning)
-		}
+	}
+	if warning != "" {
+		fmt.Fprintf(p.stdout, "WARNING: %s\n", warning)
 	}
 	return nil
 }

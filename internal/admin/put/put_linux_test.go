@@ -36,6 +36,7 @@ type move struct {
 	timeout time.Duration
 	deletes bool
 	forces  bool
+	clears  []string
 	confirm func(string) error
 	exclude []string
 }
@@ -78,6 +79,7 @@ func (m *move) try(mode Mode) (told string, err error) {
 	}
 	o := Options{Source: m.from, Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
 	o.Force, o.Confirm = m.forces, m.confirm
+	o.Clear = m.clears
 	err = Run(m.Context(), m, o, m.stats)
 	if mode != Copy && m.changes.Load() > 0 {
 		m.Errorf("mode %d has changed files", mode)
