@@ -21,6 +21,7 @@ import (
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/core/refusal"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testcert"
@@ -178,16 +179,16 @@ func (c *administered) tryDirectories(facts accessFacts, machine string, client 
 	}
 }
 
-// keepKey copies a client's key and cluster.toml. refused checks that the replicas no longer answer
+// keepKey copies a client's key and cluster.toml. refused checks that the replicas no longer accept
 // that key. Call it while the client is stopped: they would refuse a rival, too.
 func (c *administered) keepKey(name string) (refused func()) {
 	dir := c.T.TempDir()
 	kit.Output(c.T, exec.Command("cp", "-p", c.config(), filepath.Join(clusterdir.Client(c.dir, c.client(name)), "key"), dir))
 	return func() {
-		cmd := c.Command(c.T.Context(), "snapshot", "list", "--timeout", "2s", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "key"))
+		cmd := c.Command(c.T.Context(), "snapshot", "list", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "key"))
 		out, err := harness.CombinedOutput(c.T, cmd)
-		if cmd.ProcessState.ExitCode() != exit.NoQuorum {
-			c.T.Errorf("with the old key of %s: %v, want no answer:\n%s", name, err, out)
+		if cmd.ProcessState.ExitCode() != exit.Failure || !strings.Contains(string(out), refusal.ErrKeyRefused.Error()) {
+			c.T.Errorf("with the old key of %s: %v, want a refusal:\n%s", name, err, out)
 		}
 	}
 }
