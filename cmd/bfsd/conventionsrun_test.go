@@ -140,7 +140,7 @@ func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 		want string
 	}{
 		{"operator list --key operator-105/key", exit.OK, "MEMBER NAME ROLE 102( operator){2} 105 bob operator$"},
-		{"operator add bob", exit.OK, "Each command acts as bob only with that --key"},
+		{"operator add bob", exit.OK, "Commands need no --key there if it is in the subdirectory operator-"},
 		{"backup create --key backup-106/key --output second.tar", exit.OK, "signed by"},
 		{"machine list", exit.OK, "^NAME ACCESS SQUASH FRONT ENDS EXPORT kiosk read-only none gateway /$"},
 		{"operator remove desk", exit.Usage, `desk \(gateway 104\) is no operator, so nothing was changed`},

@@ -125,7 +125,7 @@ func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.C
 		fmt.Fprintf(p.stdout, "bfsd backup create --config cluster.toml --key %s --output FILE\n", key)
 	case g.Operator:
 		fmt.Fprintf(p.stdout, "bfsd operator list --config cluster.toml --key %s\n", key)
-		fmt.Fprintf(p.stdout, "   Each command acts as %s only with that --key.\n", g.Name)
+		fmt.Fprintf(p.stdout, "   Commands need no --key there if it is in the subdirectory %s, and no other operator's key is beside it.\n", filepath.Base(home))
 	default:
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
 	}

@@ -95,7 +95,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 		machines := terminal.Printable(strings.Join(r.Machines, ", "))
 		fmt.Fprintf(p.stdout, "\nWARNING: for %s, the certificate authority (CA) is missing. Mounts go on, but you can make no certificate that they trust.\n", machines)
 	}
-	fmt.Fprintf(p.stdout, "\nOnly with TLS: put your copy of the CA at %s. Without a copy, or after a theft, see docs/tls.md#revoke-a-machine.\n", r.LostAuthority)
+	fmt.Fprintf(p.stdout, "\nOnly with TLS: put your copy of the CA at %s. Without a copy, or after a theft, see docs/tls.md#replace-the-ca.\n", r.LostAuthority)
 	return nil
 }
 
