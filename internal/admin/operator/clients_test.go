@@ -22,7 +22,7 @@ func TestAClientsNameComesBeforeANumber(t *testing.T) {
 }
 
 // An interrupted gateway add leaves a number in the exports, which the next client gets.
-func TestAnOperatorGetsNoExportsOfAnInterruptedGateway(t *testing.T) {
+func TestAnotherRoleGetsNoExportsOfAnInterruptedGateway(t *testing.T) {
 	dir := t.TempDir()
 	w := rapid.Custom(func(t *rapid.T) *town { return newTown(t, dir) }).Example(1)
 	w.keyFile = filepath.Join(dir, "key")
@@ -33,11 +33,11 @@ func TestAnOperatorGetsNoExportsOfAnInterruptedGateway(t *testing.T) {
 	interrupted := config.Client{ID: wire.ClientID(now.Settings.Highest) + 1}
 	kit.Must(t, w.admit(&now.Settings, &interrupted))
 
-	added, _, err := w.AddClient(config.Client{Name: "bob", Operator: true}, nil)
+	added, _, err := w.AddClient(config.Client{Name: "tape", Backup: true}, nil)
 	kit.Must(t, err)
 	usable, _, err := w.Rights(added.ID)
 	kit.Must(t, err)
 	if added.ID != interrupted.ID || len(usable) > 0 {
-		t.Errorf("operator %d, after gateway %d, may use %+v", added.ID, interrupted.ID, usable)
+		t.Errorf("backup key %d, after gateway %d, may use %+v", added.ID, interrupted.ID, usable)
 	}
 }
