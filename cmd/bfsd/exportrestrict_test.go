@@ -11,6 +11,45 @@ import (
 	"bfsd/internal/test/tier"
 )
 
+// Closing names the gateways in an entry that had no front ends, so doctor no longer warns of it.
+func TestClosingWarnsOfGatewaysThatKeepANetworksEntry(t *testing.T) {
+	tier.Check(t)
+	const warning = `WARNING: gateways can still use "/" by claiming an address of 10.50.0.0/24`
+	s, dir := harness.Local(t), t.TempDir()
+	s.Init(dir, "--gateways", "desk,laptop")
+	harness.StartUp(s, dir)
+	file, archive := filepath.Join(dir, "cluster.toml"), filepath.Join(t.TempDir(), "old.tar")
+	s.SetExports(dir, `version = 0
+[[export]]
+path = "/"
+front_ends = ["desk"]
+[[export]]
+path = "/"
+machines = ["10.50.0.0/24"]
+`)
+	cliOK(t, "backup", "create", "--config", file, "--output", archive)
+	closing := []string{"export-policy", "close", "--config", file}
+	restoring := []string{
+		"backup", "restore", archive, "--trust", file, "--dir", filepath.Join(t.TempDir(), "new"),
+		"--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--gateways", "desk,laptop",
+	}
+	for _, command := range [][]string{restoring, closing} {
+		code, out, errs := cliRun(t, append(command, "--nfs-clients", "10.50.0.0/24")...)
+		if code != 0 || !strings.Contains(out+errs, warning) {
+			t.Errorf("%s exits with %d, want 0 and %q:\n%s%s", command[:2], code, warning, out, errs)
+		}
+	}
+
+	shown := cliOK(t, "export-policy", "show", "--config", file)
+	s.SetExports(dir, strings.Replace(shown, "['desk', 'laptop']", `["(none)"]`, 1))
+	if _, _, errs := cliRun(t, closing...); strings.Contains(errs, warning) {
+		t.Errorf("close warns after the repair: %s", errs)
+	}
+	if shown := cliOK(t, "export-policy", "show", "--config", file); strings.Contains(shown, "laptop") {
+		t.Errorf("the repaired policy names laptop:\n%s", shown)
+	}
+}
+
 // Release 0.10 has written both entries. The printed commands repair them, and change nothing else.
 func TestDoctorRepairsEntriesThatServeTooMany(t *testing.T) {
 	tier.Check(t)
