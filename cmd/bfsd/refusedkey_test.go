@@ -99,11 +99,17 @@ func TestCommandsUseTheKeyThatIsThere(t *testing.T) {
 func TestAChangeWithABackupKeyIsRefusedAtOnce(t *testing.T) {
 	tier.Check(t)
 	upInWorkingDirectory(t)
-	for _, line := range []string{"snapshot create x", "resize --max-files 99999", "audit policy --off --yes", "operator add eve"} {
+	for _, line := range []string{
+		"snapshot create x", "resize --max-files 99999", "audit policy --off --yes", "operator add eve",
+		"key replace operator", "key replace backup",
+	} {
 		code, _, errs := cliRun(t, strings.Fields(line+" --key backup-101/key --timeout 1h")...)
 		if code != exit.Failure || !strings.Contains(errs, "is a backup key") || strings.Contains(errs, "take effect") {
 			t.Errorf("bfsd %s exits with %d: %s", line, code, errs)
 		}
+	}
+	if left, _ := filepath.Glob("*/key.next"); len(left) > 0 {
+		t.Errorf("the refused replacements have left %q", left)
 	}
 	cliOK(t, "audit", "log", "--key", "backup-101/key")
 	cliOK(t, "snapshot", "create", "x", "--key", firstOperatorsKey)
