@@ -80,21 +80,31 @@ OLD ?= $(shell tail -n 1 internal/test/releases/releases.tsv | cut -f 2)
 NEW ?=
 PAIRS ?= 12
 MAX_LOSS ?= 10
-# Each is WORKLOAD:SCALE, or WORKLOAD:SCALE:PHASE,PHASE. Many short pairs show more than a few long ones.
-JOBS ?= andrew:2 everyday:3
+MAX_GROWTH ?= 5
+# Each is WORKLOAD:SCALE:PHASE,PHASE:FLAG=VALUE,FLAG=VALUE, and all but the workload may be empty. The flags are those of
+# bench/andrew. Many short pairs show more than a few long ones. An even number has both orders equally often.
+JOBS ?= \
+	writers:2:PlainCopy,SparseCopy,Convert:network=200mbit,runs=6 \
+	writers:1::network=200mbit,mount=nconnect=4,runs=6 \
+	writers:3::network=1gbit,latency=250us,vm-cpus=2,runs=6 \
+	sequential:24:Read:runs=6 \
+	andrew:2 \
+	everyday:3
 
 .PHONY: compare
-compare: $(if $(NEW),,build) ## Measure in pairs beside the last release (or OLD=COMMIT), and fail for a loss over 10 %: 6 minutes, as root on an idle machine
-	@.ci/deps
+compare: $(if $(NEW),,build) ## Measure in pairs beside the last release (or OLD=COMMIT), and fail for higher counts or a loss over 10 %: 15 minutes, as root on an idle machine
+	@.ci/deps qemu-utils
 	go build -o $(BINDIR) ./bench/andrew
 	@old=$$(bench/program "$(OLD)" $(BINDIR)commits) && new=$$(bench/program "$(or $(NEW),$(BIN))" $(BINDIR)commits) || exit; \
-	status=0; \
+	failed=; \
 	for job in $(JOBS); do \
-		IFS=: read -r workload scale phases <<<"$$job"; \
-		$(MEASURE) --targets bfs@4.2 --bfsd "$$new" --old "$$old" --runs $(PAIRS) --max-loss $(MAX_LOSS) \
-			--workload "$$workload" $${scale:+--scale "$$scale"} $${phases:+--phases "$$phases"} --out "$(OBS)/compare/$$job" || status=1; \
+		IFS=: read -r workload scale phases flags <<<"$$job"; \
+		echo "== $$job"; \
+		$(MEASURE) --targets bfs@4.2 --bfsd "$$new" --old "$$old" --runs $(PAIRS) --max-loss $(MAX_LOSS) --max-growth $(MAX_GROWTH) \
+			--workload "$$workload" $${scale:+--scale "$$scale"} $${phases:+--phases "$$phases"} $${flags:+--$${flags//,/ --}} \
+			--out "$(OBS)/compare/$$job" || failed+=" $$job"; \
 	done; \
-	exit $$status
+	[ -z "$$failed" ] || { echo "To repeat the failed jobs, add: JOBS='$${failed# }'" >&2; exit 1; }
 
 PROFILED = $(MEASURE) --targets bfs@4.2 --bfsd $(BIN) --out "$(OBS)/profile"
 

@@ -240,11 +240,12 @@ func (b *benchmark) runLine(o observation, t trial) string {
 	return strings.Join(parts, " ")
 }
 
-// report writes summary.json and prints the table. It fails for a loss beyond --max-loss.
+// report writes summary.json and prints the table. It fails beyond --max-growth and --max-loss.
 func (b *benchmark) report() error {
 	s := &summary{
 		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/andrew"), Workload: b.workload.Name, Client: b.options.Client, Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
-		Scale: b.options.Scale, Neighbour: b.options.Neighbour, MaxLoss: b.options.MaxLoss,
+		Scale: b.options.Scale, Neighbour: b.options.Neighbour, MaxLoss: b.options.MaxLoss, MaxGrowth: b.options.MaxGrowth,
+		CPUs: b.options.VMCPUs, Mount: b.options.Mount,
 		Durability: b.options.Durability, Compiler: b.workload.Compiler.Name, Machine: b.machine,
 	}
 	s.Files, s.Bytes = b.workload.Size()
@@ -260,6 +261,7 @@ func (b *benchmark) report() error {
 	s.Targets = summarize(b.record.All, s.Baseline)
 	for i, t := range s.Targets {
 		s.Targets[i].Version = b.versions[t.Target]
+		s.Targets[i].CountsAgainstOld = countsAgainstOld(b.record.All, t, s.MaxGrowth)
 		if counts, counted := b.syncs[t.Target]; counted && t.Fault == faultNone {
 			s.Targets[i].SyncsPerChange = compare.Syncs(counts.perChange)
 			s.Targets[i].SyncsPerMkdir = &counts.perMkdir
@@ -269,9 +271,9 @@ func (b *benchmark) report() error {
 		return err
 	}
 	if b.options.Auto {
-		return errors.Join(s.printBrief(b.out, b.workload.Kind()), s.losses())
+		return errors.Join(s.printBrief(b.out, b.workload.Kind()), s.growth(), s.losses())
 	}
-	return errors.Join(s.print(b.out), s.losses())
+	return errors.Join(s.print(b.out), s.growth(), s.losses())
 }
 
 // optional formats a time for the records; "": none.

@@ -13,5 +13,6 @@
 // package workload works on a mount or on nfsfs.go. machines.go runs it on several machines at
 // once, each with a gateway from gateways.go. syncs.go checks that servers sync. summary.go,
 // notes.go and table.go write what was measured, and auto.go is make andrew. old.go compares two
-// versions, and losses.go judges that for make compare.
+// versions, and counts.go counts their gateways' work. For make compare, growth.go judges the counts
+// and losses.go the times.
 package main

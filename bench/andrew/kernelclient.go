@@ -20,20 +20,28 @@ import (
 // clientKind is the kernel of the clients. Mounts in this machine's kernel would share their caches
 // and their connection to a server, so several machines need kernels of their own.
 func (o *options) clientKind() kernelclient.Kind {
+	if o.VMCPUs > 0 {
+		return kernelclient.VM
+	}
 	if o.mostMachines() > 1 {
 		return kernelclient.UML
 	}
 	return kernelclient.Auto
 }
 
+func (o *options) guestOptions() kernelclient.GuestOptions {
+	return kernelclient.GuestOptions{Kind: o.clientKind(), CPUs: o.VMCPUs, MemoryMiB: o.MemoryMiB, Modules: []string{"nfsv4"}}
+}
+
 // newKernelClient boots a machine with the Linux NFS client, in the servers' private network.
-func newKernelClient(ctx context.Context, network *kernelclient.Network, kind kernelclient.Kind, memoryMiB int, w workload.Spec) (*kernelclient.Guest, error) {
-	if kind == kernelclient.UML {
-		if err := kind.Available(); err != nil {
-			return nil, fmt.Errorf("several machines need user-mode Linux, or --client library: %w", err)
-		}
+func newKernelClient(ctx context.Context, network *kernelclient.Network, options kernelclient.GuestOptions, w workload.Spec) (*kernelclient.Guest, error) {
+	switch err := options.Kind.Available(); {
+	case err != nil && options.Kind == kernelclient.UML:
+		return nil, fmt.Errorf("several machines need user-mode Linux, or --client library: %w", err)
+	case err != nil && options.Kind == kernelclient.VM:
+		return nil, fmt.Errorf("--vm-cpus: %w", err)
 	}
-	guest, err := network.StartGuest(ctx, kernelclient.GuestOptions{Kind: kind, MemoryMiB: memoryMiB, Modules: []string{"nfsv4"}})
+	guest, err := network.StartGuest(ctx, options)
 	if err != nil {
 		return nil, err
 	}

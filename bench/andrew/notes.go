@@ -11,7 +11,7 @@ import (
 
 // largeFile reports whether the workload has one.
 func (o *options) largeFile() bool {
-	return o.Workload == workload.Sequential || o.Workload == workload.LargeCopy || o.Workload == workload.Everyday
+	return slices.Contains([]string{workload.Sequential, workload.LargeCopy, workload.Everyday, workload.Writers}, o.Workload)
 }
 
 // notes says what makes this comparison unlike one between real machines, and whom that flatters.
@@ -41,6 +41,7 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 		"Times and rates are the mean of the machines, calls their sum.")
 	note(o.mostMachines() > 1 && o.Network != "", "The machines share one link, too.")
 	note(kernel == string(kernelclient.UML), "The client runs in user-mode Linux, which is slow and so brings all ratios closer to 1.")
+	note(kernel == string(kernelclient.VM), "The client runs in an emulated machine, which is slow and so brings all ratios closer to 1.")
 	note(inUML && !large, "knfsd runs in user-mode Linux, on one core, which flatters the others.")
 	note(inUML && large, "knfsd runs in user-mode Linux, where large transfers stall: its figures say nothing about a real server.")
 	note(runs(targetKnfsdExt4) && realDisk, "knfsd's ext4 lies in a file, so its syncs pass two journals, which flatters the others.")

@@ -15,7 +15,7 @@ type observation struct {
 	Target     string    `json:"target"`
 	Fault      string    `json:"fault"`
 	Client     string    `json:"client"`
-	Kernel     string    `json:"kernel,omitempty"`  // of the kernel client: "native" or "uml"
+	Kernel     string    `json:"kernel,omitempty"`  // of the kernel client: "native", "uml" or "vm"
 	Network    string    `json:"network,omitempty"` // rate of the links between hosts; "": all on one machine
 	Latency    string    `json:"latency,omitempty"` // added to each packet's way between them
 	Flush      string    `json:"flush,omitempty"`   // of the modelled disks; "": the real one
@@ -35,6 +35,8 @@ type observation struct {
 	Probe *probing `json:"probe,omitempty"`
 	// Traffic is that of bfs without a fault.
 	Traffic *traffic `json:"traffic,omitempty"`
+	// Counts are the gateway's in each phase, if twins of bfs took turns.
+	Counts map[workload.Phase]counts `json:"counts,omitempty"`
 	// For bfs: the number of view changes; the number of strikes, if a fault strikes repeatedly; the longest time until a
 	// restarted replica had the state, in seconds; and the number of replicas with equal states at the end.
 	ViewChanges   uint64  `json:"view_changes,omitempty"`

@@ -56,9 +56,10 @@ func (b *benchmark) twins(t trial, run int) []trial {
 	return []trial{t, old}
 }
 
-// againstOld compares each time of a trial with that of its twin in the same round. It returns nil if no round has two good runs.
-func againstOld(observations []observation, target, fault string, times func(observation) map[string]float64) map[string]*measure.Paired {
-	ratios := map[string][]float64{}
+// twinPair is the two verified runs of a trial in one round.
+type twinPair struct{ old, current observation }
+
+func twinPairs(observations []observation, target, fault string) (pairs []twinPair) {
 	for _, o := range observations {
 		if o.Target != target || o.Fault != fault || !o.Verified {
 			continue
@@ -66,11 +67,19 @@ func againstOld(observations []observation, target, fault string, times func(obs
 		twin := slices.IndexFunc(observations, func(old observation) bool {
 			return old.Target == target+oldSuffix && old.Fault == fault && old.Run == o.Run && old.Verified
 		})
-		if twin < 0 {
-			continue
+		if twin >= 0 {
+			pairs = append(pairs, twinPair{observations[twin], o})
 		}
-		old := times(observations[twin])
-		for name, seconds := range times(o) {
+	}
+	return pairs
+}
+
+// againstOld compares each time of a trial with that of its twin in the same round. It returns nil if no round has two good runs.
+func againstOld(observations []observation, target, fault string, times func(observation) map[string]float64) map[string]*measure.Paired {
+	ratios := map[string][]float64{}
+	for _, pair := range twinPairs(observations, target, fault) {
+		old := times(pair.old)
+		for name, seconds := range times(pair.current) {
 			if old[name] > 0 {
 				ratios[name] = append(ratios[name], seconds/old[name])
 			}

@@ -61,7 +61,11 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 	var unready error
 	ends := make(map[workload.Phase]time.Time)
 	meter := newProcessorMeter(o, srv)
+	counter := b.newCountMeter(ctx, counted)
 	m, err := s.Run(ctx, b.workload, func(m workload.Mark) {
+		if m.Point == workload.PhaseStart {
+			counter.start() // outside the meter's interval, because metrics cost CPU time
+		}
 		meter.tell(m)
 		if m.Point == workload.Ready {
 			if counted != nil {
@@ -76,6 +80,7 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		}
 		if m.Point == workload.PhaseDone {
 			ends[m.Phase] = time.Now()
+			counter.done(m.Phase)
 		}
 		tell(m)
 	})
@@ -91,6 +96,10 @@ func (b *benchmark) measure(ctx context.Context, o *observation, s session, srv 
 		return err
 	}
 	o.Processor, err = meter.result()
+	if err != nil {
+		return err
+	}
+	o.Counts, err = counter.result()
 	if err != nil {
 		return err
 	}
@@ -229,7 +238,7 @@ func (b *benchmark) place(ctx context.Context, client string, t trial) (l launch
 		}
 	}
 	for client == clientKernel && len(b.kernels) < t.workers() {
-		guest, err := newKernelClient(ctx, b.network, b.options.clientKind(), b.options.MemoryMiB, b.workload)
+		guest, err := newKernelClient(ctx, b.network, b.options.guestOptions(), b.workload)
 		if err != nil {
 			return l, err
 		}

@@ -157,7 +157,7 @@ func TestKernelClient(t *testing.T) {
 	tier.Long(t)
 	network := kerneltest.Network(t)
 	list := eachWorkload(t)
-	k, err := newKernelClient(t.Context(), network, kernelclient.Auto, 512, list[0])
+	k, err := newKernelClient(t.Context(), network, (&options{MemoryMiB: 512}).guestOptions(), list[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -385,6 +385,13 @@ func TestFlags(t *testing.T) {
 		"a target that runs bfsd":     func(o *options) { o.MaxLoss, o.Old, o.Targets = 10, ".", []string{targetCeph} },
 		"at least 6 pairs":            func(o *options) { o.MaxLoss, o.Old = 10, "." },
 		"everyday needs --client":     func(o *options) { o.Workload, o.Client = workload.Everyday, clientLibrary },
+		"writers needs --client":      func(o *options) { o.Workload, o.Client = workload.Writers, clientLibrary },
+		"--vm-cpus needs":             func(o *options) { o.VMCPUs, o.Client = 2, clientLibrary },
+		"--vm-cpus must be":           func(o *options) { o.VMCPUs = -1 },
+		"--max-growth must be":        func(o *options) { o.MaxGrowth = -1 },
+		"--max-growth needs --old":    func(o *options) { o.MaxGrowth = 5 },
+		"and the target bfs":          func(o *options) { o.MaxGrowth, o.Old, o.Targets = 5, ".", []string{targetPlain} },
+		"one machine's work alone":    func(o *options) { o.MaxGrowth, o.Old, o.Targets, o.Prober = 5, ".", []string{targetBFS}, true },
 		"--runs":                      func(o *options) { o.Runs = 0 },
 		"--scale":                     func(o *options) { o.Scale = 10000 },
 		"--replicas":                  func(o *options) { o.Replicas = 5 },

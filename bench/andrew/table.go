@@ -30,6 +30,9 @@ func (s *summary) print(w io.Writer) error {
 			return err
 		}
 	}
+	if err := s.printCounts(w); err != nil {
+		return err
+	}
 	if err := s.printAgainstOld(w); err != nil {
 		return err
 	}
@@ -55,6 +58,12 @@ func (s *summary) printHead(w io.Writer) {
 	client := s.Client + " client"
 	if s.Kernel != "" {
 		client += " (" + s.Kernel + ")"
+	}
+	if s.CPUs > 1 {
+		client += fmt.Sprintf(" with %d CPUs", s.CPUs)
+	}
+	if len(s.Mount) > 0 {
+		client += ", mounted with " + strings.Join(s.Mount, ",")
 	}
 	if s.Network != "" {
 		client += ", links of " + s.Network

@@ -51,7 +51,21 @@ type Target struct {
 	AgainstOld map[string]*measure.Paired `json:"against_old,omitempty"`
 	// ProcessorAgainstOld is the same for Processor.
 	ProcessorAgainstOld map[string]*measure.Paired `json:"processor_against_old,omitempty"`
+	// CountsAgainstOld compares the gateway's counts with that version's, by phase and name.
+	CountsAgainstOld map[workload.Phase]map[string]Growth `json:"counts_against_old,omitempty"`
 }
+
+// Growth compares a count in pairs of runs.
+type Growth struct {
+	Old   float64 `json:"old"` // median
+	New   float64 `json:"new"` // median
+	Pairs int     `json:"pairs"`
+	Above int     `json:"above"` // pairs that exceed Files.MaxGrowth
+}
+
+// Exceeds reports whether at least 90 % of the pairs exceed the limit. Fewer may be chance,
+// because clients swap and merge calls differently in each run.
+func (g Growth) Exceeds() bool { return g.Above > 0 && 10*g.Above >= 9*g.Pairs }
 
 // MachinesSuffix follows the name of a target that ran with --machines.
 func MachinesSuffix(machines int) string {
@@ -71,6 +85,8 @@ type Files struct {
 	Workload   string                    `json:"workload"`
 	Client     string                    `json:"client"`
 	Kernel     string                    `json:"kernel,omitempty"`
+	CPUs       int                       `json:"cpus,omitempty"`  // of a client in a virtual machine
+	Mount      []string                  `json:"mount,omitempty"` // further options of the kernel client
 	Network    string                    `json:"network,omitempty"`
 	Latency    string                    `json:"latency,omitempty"`
 	Flush      string                    `json:"flush,omitempty"`
@@ -79,7 +95,8 @@ type Files struct {
 	Durability string                    `json:"durability"`
 	Compiler   string                    `json:"compiler,omitempty"`
 	Baseline   string                    `json:"baseline,omitempty"`
-	MaxLoss    int                       `json:"max_loss,omitempty"` // percent, against the old version; 0: no limit
+	MaxLoss    int                       `json:"max_loss,omitempty"`   // percent, against the old version; 0: no limit
+	MaxGrowth  int                       `json:"max_growth,omitempty"` // the same for counts
 	Files      int                       `json:"files"`
 	Bytes      int64                     `json:"bytes"`
 	Units      map[workload.Phase]string `json:"units,omitempty"` // of rates

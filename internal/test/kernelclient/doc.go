@@ -28,7 +28,8 @@
 // process dies.
 //
 // A guest with a kernel of its own sees the host's root directory read-only, with fresh file systems on /mnt and /run. It has one
-// CPU. In user-mode Linux a system call takes tens of microseconds, a fork some 40 ms. A virtual machine takes four seconds to boot
+// CPU, unless a virtual machine asks for more.
+// In user-mode Linux a system call takes tens of microseconds, a fork some 40 ms. A virtual machine takes four seconds to boot
 // and computes slowly if the host has no KVM; its system calls and forks take about as long.
 //
 // User-mode Linux sometimes loses an interrupt, which interrupts.go makes up for. If a guest still stops answering, it counts as

@@ -36,6 +36,8 @@ type GuestOptions struct {
 	Kind Kind
 	// MemoryMiB is the memory of a guest with a kernel of its own, including its page cache. Default: 1024.
 	MemoryMiB int
+	// CPUs is the number of a VM's CPUs; other kinds ignore it. Default: 1.
+	CPUs int
 	// BootTimeout bounds the time of a boot until the guest answers; see StartGuest. Default: one minute; four for a VM.
 	BootTimeout time.Duration
 	// Modules are kernel modules for such a guest, in addition to those of the NFS client, such as "nfsd".

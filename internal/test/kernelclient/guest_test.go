@@ -121,7 +121,12 @@ func TestGuestMountsAndWritesThroughNFS(t *testing.T) {
 }
 
 func mountAndWrite(t *testing.T, n *Network, kind Kind) {
-	g := startGuest(t, n, GuestOptions{Kind: kind})
+	g := startGuest(t, n, GuestOptions{Kind: kind, CPUs: 2})
+	if kind == VM {
+		if got := script(t, g, "nproc"); got != "2\n" {
+			t.Errorf("the virtual machine has %q CPUs, want 2", got)
+		}
+	}
 	first, second := serve(t, n), serve(t, n)
 	var dirs []string
 	for _, server := range []MountOptions{first, second, first} {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -71,6 +72,7 @@ func (n *Network) vmCommand(ctx context.Context, g *Guest, init, agent string) (
 	memory := fmt.Sprintf("%dM", g.options.MemoryMiB)
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), vmProgram, // it outlives the boot context
 		"-accel", "tcg", // in software: inside another virtual machine, KVM may accept a guest that it cannot run
+		"-smp", strconv.Itoa(max(1, g.options.CPUs)),
 		"-cpu", "qemu64,+rdrand", "-m", memory, "-nodefaults", "-no-user-config", "-no-reboot", "-display", "none", "-serial", "stdio",
 		"-object", "memory-backend-memfd,id=memory,share=on,size="+memory, "-numa", "node,memdev=memory", // shared with the file server
 		"-chardev", "socket,id=files,path="+socket, "-device", "vhost-user-fs-pci,chardev=files,tag=host",

@@ -3,8 +3,6 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os/exec"
 	"path"
 )
 
@@ -97,8 +95,8 @@ func (e *everyday) prepare(_ context.Context, fs FileSystem, _ string) error {
 		if program == "" || !e.w.Needs(p) {
 			continue
 		}
-		if _, err := exec.LookPath(program); err != nil {
-			return fmt.Errorf("the phase %s needs %s: install it, or choose others with --phases", p, program)
+		if err := findProgram(p, program); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -12,6 +12,14 @@ import (
 // Without HOME, Git reads no settings of the user.
 var programEnvironment = []string{"LC_ALL=C", "GIT_CONFIG_NOSYSTEM=1", "GIT_DEFAULT_HASH=sha1"}
 
+// findProgram fails if this machine lacks a program that a phase runs.
+func findProgram(p Phase, program string) error {
+	if _, err := exec.LookPath(program); err != nil {
+		return fmt.Errorf("the phase %s needs %s: install it, or choose others with --phases", p, program)
+	}
+	return nil
+}
+
 // runProgram runs one of this machine's programs in dir, and returns its output. input may be nil.
 func runProgram(ctx context.Context, dir string, input io.Reader, program string, args ...string) (string, error) {
 	var complaints bytes.Buffer

@@ -107,8 +107,8 @@ func (rawCalls) forget(path string) error {
 // forgetTree needs no walk, because forget drops all caches.
 func (c rawCalls) forgetTree(path string) error { return c.forget(path) }
 
-// bypassCache makes each read of a file reach the file system. If that has no direct reads, the
-// client at least reads nothing ahead.
+// bypassCache makes each read and write of a file reach the file system. If that has no direct I/O,
+// the client at least reads nothing ahead.
 func bypassCache(f *os.File) {
 	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETFL, unix.O_DIRECT)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM)

@@ -11,7 +11,7 @@ import (
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
 type Phase = string
 
-// The phases of Andrew, Postmark, Sequential, LargeCopy, Cold and Everyday.
+// The phases of Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday and Writers.
 const (
 	PhaseMakeDir Phase = "MakeDir"
 	PhaseCopy    Phase = "Copy"
@@ -47,6 +47,15 @@ const (
 	PhaseRandomWrites Phase = "RandomWrites"
 	PhaseAppends      Phase = "Appends"
 	PhaseLocks        Phase = "Locks"
+
+	PhasePlainCopy   Phase = "PlainCopy"
+	PhaseSparseCopy  Phase = "SparseCopy"
+	PhaseConvert     Phase = "Convert"
+	PhasePieces      Phase = "Pieces"
+	PhaseDirectLarge Phase = "DirectLarge"
+	PhaseDirect1     Phase = "Direct1"
+	PhaseDirect4     Phase = "Direct4"
+	PhaseDirect32    Phase = "Direct32"
 )
 
 // Names of the workloads.
@@ -57,6 +66,7 @@ const (
 	LargeCopy  = "cp"
 	Cold       = "cold"
 	Everyday   = "everyday"
+	Writers    = "writers"
 )
 
 // phaseKind describes a phase.
@@ -116,13 +126,23 @@ var Kinds = []Kind{
 		{name: PhaseAppends, unit: "appends/s"},
 		{name: PhaseLocks, unit: "locks/s"},
 	}, PhaseWriteLarge},
+	{Writers, []phaseKind{
+		{name: PhasePlainCopy, unit: "MiB/s"},
+		{name: PhaseSparseCopy, unit: "MiB/s"},
+		{name: PhaseConvert, unit: "MiB/s"},
+		{name: PhasePieces, unit: "MiB/s"},
+		{name: PhaseDirectLarge, unit: "MiB/s"},
+		{name: PhaseDirect1, unit: "MiB/s"},
+		{name: PhaseDirect4, unit: "MiB/s"},
+		{name: PhaseDirect32, unit: "MiB/s"},
+	}, PhasePlainCopy},
 }
 
 // KindOf finds a workload by its name.
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday)
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, Writers)
 	}
 	return Kinds[i], nil
 }
@@ -253,6 +273,8 @@ func (w Spec) script() script {
 		return newCold(w)
 	case Everyday:
 		return newEveryday(w)
+	case Writers:
+		return newWriters(w)
 	default:
 		return newAndrew(w)
 	}
