@@ -55,6 +55,10 @@ func TestCommandsWithARevokedKeyEndAndSayWhy(t *testing.T) {
 	for _, line := range []string{"operator remove bob", "backup remove-key offsite", "gateway remove desk"} {
 		cliOK(t, strings.Fields(line+" --yes")...)
 	}
+	// This directory's cluster.toml no longer has the key.
+	if code, _, errs := cliRun(t, "mirror", "--dir", home+"/m", "--every", "1s", "--key", stale+"/backup-104/key"); code != exit.Failure {
+		t.Errorf("a mirror exits with %d: %s", code, errs)
+	}
 	for line, advice := range map[string]string{
 		"snapshot list --timeout 1h":                                 "operator add",
 		"snapshot create x --timeout 2s":                             "operator add",
