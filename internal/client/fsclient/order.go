@@ -13,9 +13,8 @@ import (
 // The writes of a file reach the replicas in the order in which the front end has placed them
 // (fsop.Order). Each request waits until the one before it has begun, and names that one.
 //
-// A request of small writes first waits for the end of the one before it, as in group commit. Those
-// that are placed behind it meanwhile join it, and leave as a bundle. A write that comes alone waits
-// for nothing.
+// While a file has many unfinished writes, a request of small ones first waits for the end of the one
+// before it, as in group commit. Those that are placed behind it meanwhile join it, and leave as a bundle.
 
 const (
 	// ripeBytes is the size from which a request gathers no more: its bytes then cost more than its
@@ -25,6 +24,10 @@ const (
 	// gatherMost is the longest time for which a request gathers. On longer round trips, waiting would
 	// save little work for much time.
 	gatherMost = 5 * time.Millisecond
+	// gatherAbove is the number of a file's unfinished writes above which they gather. Gathering halves
+	// the writes in flight. That pays if they wait for CPUs, as when a kernel writes its cache back and
+	// fills its session. A program with fewer in flight waits for links and disks.
+	gatherAbove = 32
 )
 
 // flight is one request of a chain. The goroutine of its first write makes the call.
@@ -58,6 +61,10 @@ func (f *Follower) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, 
 	order, small := op.Arrival.Order, fsop.MayBundle(op.Args.(*fsop.Write))
 	queue := order.Queue
 	order.Queue = nil
+	if !small {
+		f.largeWrites.Add(1)
+		defer f.largeWrites.Add(-1)
+	}
 	before, _ := order.Behind.(*flight)
 	if before != nil && small {
 		if b, index := before.join(op); b != nil {
@@ -66,7 +73,9 @@ func (f *Follower) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, 
 		}
 	}
 	own := new(flight)
-	if before == nil || !small {
+	// A bundle is a large request, and would queue behind those of any file on each link of its way.
+	// Single small requests go to the primary, which carries no large ones.
+	if before == nil || order.Unfinished <= gatherAbove || f.largeWrites.Load() > 0 {
 		queue.Placed(own)
 		return f.depart(ctx, op, own, before)
 	}

@@ -10,6 +10,9 @@ import (
 // so caches are not concerned, as with RulesRevoked.
 const RulesOrder Rules = 9
 
+// RulesSorted is the version from which an Order may be Sorted. Caches are not concerned.
+const RulesSorted Rules = 10
+
 // Clients cut their data into equal WRITEs, usually of a multiple of SwappedPages, and may swap
 // neighbours. Linux also sends two distant parts of a large file at once, when fsync meets the
 // writing in the background. Waiting for the first part would halve the speed, hence swappedMax.
@@ -19,7 +22,7 @@ const (
 )
 
 // SkipsWrites reports whether a write beyond a file's end seems to have overtaken others in its client.
-// If the file has no hole yet, such a Write with an Order fails with EORDER.
+// If the file has no hole yet, such a Write fails with EORDER if it has an Order that is not Sorted.
 func SkipsWrites(size, offset uint64) bool {
 	skipped := offset/PageSize - size/PageSize
 	return skipped > 0 && skipped <= swappedMax && skipped%SwappedPages == 0
@@ -35,8 +38,13 @@ type Order struct {
 	// After is the request that the primary should propose first. That is advice, which makes EORDER
 	// rare. The backend sets it.
 	After chain.Name
+	// Sorted says that the front end has waited for swapped writes itself. Those of release 0.10 leave
+	// it to the state to notice them (SkipsWrites).
+	Sorted bool
 
-	// Queue and Behind are not encoded. The front end keeps the next write back until the backend has
+	// Unfinished counts the writer's calls for this file, with this one. It and the rest are not encoded.
+	Unfinished int
+	// Queue and Behind belong together. The front end keeps the next write back until the backend has
 	// called Placed for this one, or has ended it. Behind is what Placed got for the last unfinished
 	// write, or nil.
 	Queue  Queue
@@ -48,11 +56,18 @@ type Order struct {
 // Queue is the front end's list of a file's unfinished writes.
 type Queue interface{ Placed(place any) }
 
+// Guesser is a front end's backend that has a cache.
+type Guesser interface {
+	// Guess answers a read from memory at once, even if that may be outdated. It returns nil if it cannot.
+	Guess(op *Op) Result
+}
+
 // orderMark begins an order, which precedes the rest of its arrival in the place of a pipeline.
-// Size (8), slot (4) and number (8) follow.
+// Size (8), slot (4) and number (8) follow. In an arrival, sortedMark comes next if the order is Sorted.
 const (
-	orderMark = 0xc5
-	orderLen  = 1 + 8 + 4 + 8
+	orderMark  = 0xc5
+	sortedMark = 0xc7
+	orderLen   = 1 + 8 + 4 + 8
 )
 
 func (o *Order) appendTo(b []byte) []byte {
@@ -63,8 +78,11 @@ func (o *Order) appendTo(b []byte) []byte {
 
 func hasOrder(op []byte) bool { return len(op) >= orderLen && op[0] == orderMark }
 
+// isSorted takes an operation that has an order.
+func isSorted(op []byte) bool { return len(op) > orderLen && op[orderLen] == sortedMark }
+
 func decodeOrder(op []byte) *Order {
-	return &Order{Size: binary.BigEndian.Uint64(op[1:]), After: Follows(op)}
+	return &Order{Size: binary.BigEndian.Uint64(op[1:]), After: Follows(op), Sorted: isSorted(op)}
 }
 
 // Follows returns the request after which an encoded operation should execute, if any.

@@ -138,7 +138,7 @@ func (m *Mount) delay(op errorfs.Op) {
 	switch s := &m.drive.state; {
 	case reads(op) && s.Read > 0 && !m.readsAtOnce(op.Path):
 		m.wait(s.Read, false)
-	case flushes(op) && (s.Flush > 0 || s.Stalled) && !within(".(*DB).Close"):
+	case flushes(op) && (s.Flush > 0 || s.Stalled) && !within(".(*DB).Close") && !within(".(*DB).rotateWAL"):
 		m.wait(s.Flush, true)
 	}
 }

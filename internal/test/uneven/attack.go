@@ -140,8 +140,9 @@ func (a *attacker) write(size int) fsop.Args {
 // come too early, name a request that never comes, precede a bundle or a kind that has none, or be cut short.
 func (a *attacker) orderedOp() []byte {
 	order := &fsop.Order{
-		Size:  pick[uint64](a.rng, 0, 1<<20, math.MaxUint64),
-		After: chain.Name{Slot: pick[uint32](a.rng, 0, 1, math.MaxUint32), Number: pick(a.rng, 0, a.number, math.MaxUint64)},
+		Size:   pick[uint64](a.rng, 0, 1<<20, math.MaxUint64),
+		After:  chain.Name{Slot: pick[uint32](a.rng, 0, 1, math.MaxUint32), Number: pick(a.rng, 0, a.number, math.MaxUint64)},
+		Sorted: a.rng.IntN(2) == 0,
 	}
 	if a.rng.IntN(4) == 0 {
 		bundle, _ := fsop.AppendBundle(nil, []*fsop.Op{{Args: a.write(100)}, {Args: a.write(fsop.PageSize)}}, order)

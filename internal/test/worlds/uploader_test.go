@@ -39,6 +39,10 @@ type uploader struct {
 	refused func(error) bool // reports whether a WRITE has met the world's limit
 	left    int              // uploads
 	boots   int
+
+	// nconnect makes it mount its own gateway by several connections, whose WRITEs overtake each other.
+	// Another host's gateway would outlive a power cut, and execute the WRITEs behind a lost one.
+	nconnect bool
 }
 
 // upload is one file.
@@ -91,10 +95,10 @@ func (u *uploader) sendWatched(ctx context.Context, rng *rand.Rand, up *upload) 
 func (u *uploader) send(ctx context.Context, rng *rand.Rand, up *upload) (complete bool, err error) {
 	u.own.Machine.Limit(up.uplink, 0)
 	gateway := u.own
-	if rng.IntN(2) == 0 {
+	if rng.IntN(2) == 0 && !u.nconnect {
 		gateway = u.w.Gateways[rng.IntN(len(u.w.Gateways))]
 	}
-	version4 := rng.IntN(2) == 0
+	version4 := rng.IntN(2) == 0 && !u.nconnect
 	for cuts := 1 + rng.IntN(powerCutsMax); ctx.Err() == nil; cuts-- {
 		b := startHost(ctx, u.own, gateway)
 		err = u.resume(b, fork(rng), up, version4, cuts > 0)
@@ -136,7 +140,11 @@ func (u *uploader) resume(b *boot, rng *rand.Rand, up *upload, version4, cut boo
 		power := time.AfterFunc(time.Duration(rng.Int64N(int64(needed))), b.cutPower)
 		defer power.Stop()
 	}
-	err = sendInOrder(b.ctx, f, drawUpload(rng, up.content, size))
+	if u.nconnect {
+		err = u.sendByConnections(b, rng, up, size)
+	} else {
+		err = sendInOrder(b.ctx, f, drawUpload(rng, up.content, size))
+	}
 	return errors.Join(err, f.close(b.ctx))
 }
 
@@ -160,6 +168,38 @@ func sendInOrder(ctx context.Context, f openFile, ranges []*writeRange) error {
 	for _, r := range ranges {
 		calls.Go(func() error { return r.send(ctx, f) })
 		time.Sleep(burstGap)
+	}
+	return calls.Wait()
+}
+
+// sendByConnections sends equal WRITEs by four connections in turn, each of which is late by some time.
+func (u *uploader) sendByConnections(b *boot, rng *rand.Rand, up *upload, from int) error {
+	const connections = 4
+	size := []int{64 << 10, 256 << 10}[rng.IntN(2)]
+	var files []openFile
+	for range connections {
+		b.dialled.Store(false)
+		m, err := b.mount3()
+		if err != nil {
+			return err
+		}
+		m.become(u.uid)
+		f, _, err := m.open(b.ctx, up.register)
+		if err != nil {
+			return err
+		}
+		files = append(files, f)
+	}
+	var calls errgroup.Group
+	calls.SetLimit(2 * connections)
+	for n := 0; from < len(up.content); n++ {
+		r := &writeRange{offset: from, data: up.content[from:min(from+size, len(up.content))]}
+		late := world.Span(rng, burstGap, 10*time.Millisecond)
+		calls.Go(func() error {
+			time.Sleep(late)
+			return r.send(b.ctx, files[n%connections])
+		})
+		from += size
 	}
 	return calls.Wait()
 }
@@ -220,10 +260,15 @@ func (up *upload) checkResult(ctx context.Context, m mount, complete bool) error
 // Here the uploader is the only user, and never rests.
 func TestAnInterruptedUploadLeavesAPrefix(t *testing.T) {
 	tier.Check(t)
-	live(t, tier.Seed(t, 1), func(w *life, rng *rand.Rand) {
-		u := w.newUploader(0)
-		for u.left = 6; u.left > 0; {
-			w.Must(u.step(w.Context(), rng))
-		}
-	})
+	for _, nconnect := range []bool{false, true} {
+		t.Run(fmt.Sprint("nconnect=", nconnect), func(t *testing.T) {
+			live(t, tier.Seed(t, 1), func(w *life, rng *rand.Rand) {
+				u := w.newUploader(0)
+				u.nconnect = nconnect
+				for u.left = 6; u.left > 0; {
+					w.Must(u.step(w.Context(), rng))
+				}
+			})
+		})
+	}
 }

@@ -186,7 +186,7 @@ func (t *Turn) End() {
 	if t == nil {
 		return
 	}
-	t.endWrite()
+	t.endWrite(nil)
 	q := t.queue
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,20 +11,11 @@ import (
 // the earlier ones (fsop.Pipeline). That prevents holes on a full file system, but not for readers,
 // or after a crash of the client.
 
-// withRanges returns the pipeline of a write, or else an earlier write for which it must wait.
-func withRanges(w *pendingWrite, before []*pendingWrite) (Place, *pendingWrite) {
-	earlier := rangesBelow(before, w.From)
-	if len(earlier) > fsop.PipelineMax {
-		return Place{}, before[len(before)-fsop.PipelineMax-1]
-	}
-	return Place{Pipeline: &fsop.Pipeline{Earlier: earlier}}, nil
-}
-
-// rangesBelow returns the union of the writes that end by an offset, and may still execute.
+// rangesBelow returns the union of the writes that end by an offset.
 func rangesBelow(list []*pendingWrite, offset uint64) []fsop.Range {
 	all := make([]fsop.Range, 0, len(list))
 	for _, w := range list {
-		if w.End <= offset && w.refusal == nil {
+		if w.End <= offset {
 			all = append(all, w.Range)
 		}
 	}

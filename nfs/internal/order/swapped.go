@@ -1,16 +1,17 @@
 package order
 
 import (
+	"math"
 	"slices"
 	"time"
+
+	"bfsd/internal/core/fsop"
 )
 
-// Linux's client itself often sends the first two WRITEs of a burst in the wrong order. The state
-// refuses the one that seems to have overtaken another (fsop.Order), and that one then lets the
-// missing write pass.
+// Linux's client swaps neighbouring WRITEs, most of all with several CPUs or connections. So a write
+// that seems to have overtaken another is held before it leaves, and lower writes pass it.
 
-// swapWait is how long a refused write waits for one below it that has not arrived. A client on a
-// busy machine takes up to 20 ms.
+// swapWait is how long a write is held. A client on a busy machine takes up to 20 ms.
 const swapWait = 50 * time.Millisecond
 
 // swapPause is how long a user does not wait again after a wait has expired. The holes may be meant, as
@@ -32,42 +33,75 @@ func (e *expiredWaits) lately(user Object) bool {
 	return last.user == user && time.Since(last.at) < swapPause
 }
 
-// sort lets writes pass one that has just been refused, and that one pass others. It needs mu.
-func (p *pipelines) sort(of writer) {
-	for _, w := range slices.Clone(p.of[of]) {
-		if w.state != writeArrived {
-			p.passRefused(w)
+// next returns the write that should leave now, or nil. That is the oldest, unless it lies beyond the
+// file's end. A write that passes it has had its turn (Turn.Wait), so it needs nothing of that call.
+func (p *pipeline) next() *pendingWrite {
+	end, below := p.end(), uint64(math.MaxUint64)
+	for _, w := range p.waiting {
+		if w.state == writeReady && w.End <= below && !p.holds(w, end) {
+			return w
 		}
-		w.wake()
+		if w.From <= end {
+			return nil
+		}
+		below = min(below, w.From)
 	}
+	return nil
 }
 
-// passRefused moves a write in front of the refused ones above it, and tells those which it adjoins.
-// The write has had its turn (Turn.Wait), so it needs nothing of the calls that it passes. It needs mu.
-func (p *pipelines) passRefused(w *pendingWrite) {
-	list := p.of[w.writer]
-	from := slices.Index(list, w)
-	for _, other := range list[:from] {
-		if other.From == w.End && !other.adjoined {
-			other.adjoined = true
-			other.wake()
-		}
+// end returns the file's size after the writes that have left. If that is unknown, no write lies beyond it.
+func (p *pipeline) end() uint64 {
+	if p.last == nil {
+		return math.MaxUint64
 	}
-	to := slices.IndexFunc(list[:from], func(other *pendingWrite) bool { return other.state == writeRefused && other.From >= w.End })
-	if to >= 0 {
-		copy(list[to+1:], list[to:from])
-		list[to] = w
+	end := p.last.Size
+	for _, w := range p.left {
+		end = max(end, w.End)
 	}
+	return end
 }
 
-// endSwapWait lets a refused write leave its hole.
-func (p *pipelines) endSwapWait(w *pendingWrite) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if w.adjoined {
-		return
+// holds reports whether a write waits for a missing one, and starts its timer.
+func (p *pipeline) holds(w *pendingWrite, end uint64) bool {
+	if w.From <= end {
+		return false
 	}
-	*p.expired.slot(w.user) = expiredWait{w.user, time.Now()}
-	w.adjoined = true
-	w.wake()
+	skips := fsop.SkipsWrites(end, w.From) && p.last.Used >= p.last.Size
+	if w.overdue && skips && end > p.last.Size {
+		return true // the missing call may wait for the memory of the writes below it
+	}
+	if w.overdue {
+		*p.all.expired.slot(p.user) = expiredWait{p.user, time.Now()}
+		return false
+	}
+	inGap := func(other *pendingWrite) bool { return other.End > end && other.End <= w.From }
+	held := (skips && !p.all.expired.lately(p.user)) || slices.ContainsFunc(p.waiting, inGap)
+	if held && w.hold == nil {
+		w.hold = time.AfterFunc(swapWait, func() { p.change(func() { w.overdue = true }) })
+	}
+	return held
+}
+
+// attributes returns those of a write's file, or nil if its pipeline needs none or has them. While
+// writes are in flight, their results tell the size. Between them it can change in any way.
+func (w *pendingWrite) attributes(b Backend) *fsop.Attr {
+	p := w.pipeline
+	p.all.mu.Lock()
+	known, busy := p.last != nil, len(p.left) > 0
+	p.all.mu.Unlock()
+	if (known && busy) || w.End < fsop.SwappedPages*fsop.PageSize {
+		return nil
+	}
+	if cached := b.Cached(); cached != nil || known {
+		return cached
+	}
+	return b.Stat()
+}
+
+// learn takes attributes of the file, which may be nil. They come in any order, so only newer ones
+// can lower its size.
+func (p *pipeline) learn(a *fsop.Attr) {
+	if a != nil && (p.last == nil || a.Size >= p.last.Size || a.Ctime > p.last.Ctime) {
+		p.last = a
+	}
 }
