@@ -69,6 +69,28 @@ func (c *Client) Barrier(ctx context.Context) error {
 	return nil
 }
 
+// RecordSlots has the group execute an empty request in the client's highest slot. From feature level
+// 9 on, the replicas then serve so many slots for all clients, whatever their own setting becomes.
+func (c *Client) RecordSlots(ctx context.Context) error {
+	if err := c.learnNumber(ctx); err != nil {
+		return fmt.Errorf("recording the number of slots: %w", err)
+	}
+	highest := c.slots[c.usableSlots()-1]
+	s, err := c.acquire(ctx, highest)
+	if err != nil {
+		return fmt.Errorf("recording the number of slots: %w", err)
+	}
+	if s != highest { // a call has it, which may be a read; only a barrier waits for a given slot
+		c.release(s)
+		return c.Barrier(ctx)
+	}
+	defer c.release(s)
+	if err := c.orderNothing(ctx, s); err != nil {
+		return fmt.Errorf("recording the number of slots: %w", err)
+	}
+	return nil
+}
+
 // clearFreeSlots begins to clear as many slots as it can. The caller holds mu.
 func (c *Client) clearFreeSlots() {
 	for more := len(c.abandoned.slots) > 0; more; {

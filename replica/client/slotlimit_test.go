@@ -4,6 +4,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth/authtest"
@@ -71,4 +72,38 @@ func TestABarrierClearsTheSlotsThatTheReplicasHaveUsed(t *testing.T) {
 			}
 		})
 	})
+}
+
+func TestRecordingTheSlotsTakesOneRequest(t *testing.T) {
+	const own = 16
+	for name, c := range map[string]struct {
+		served   uint32
+		busy     bool // a call has the highest slot
+		requests int
+	}{
+		"as many as the replicas": {served: own, requests: 1},
+		"the replicas have fewer": {served: 4, requests: 1},
+		"the slot is in use":      {served: own, busy: true, requests: own},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g := newGroup(t, 4)
+				client := g.connect(func(cfg *Config) { cfg.Slots = own })
+				for from := range wire.ReplicaID(4) {
+					client.Receive(authtest.Replica(from), wire.Encode(&wire.Slots{Replica: from, Served: c.served}))
+				}
+				if c.busy {
+					s, err := client.acquire(t.Context(), client.slots[own-1])
+					kit.Must(t, err)
+					time.AfterFunc(time.Second, func() { client.release(s) })
+				}
+				kit.Must(t, client.RecordSlots(t.Context()))
+				g.change(func() {
+					if _, recorded := g.last[wire.Slot(c.served-1)]; !recorded || len(g.last) != c.requests {
+						t.Errorf("requests in %d slots, want %d; in the highest: %t", len(g.last), c.requests, recorded)
+					}
+				})
+			})
+		})
+	}
 }
