@@ -35,6 +35,7 @@ type bulk struct {
 
 // largeRequest is a large request, waiting or in flight.
 type largeRequest struct {
+	lane  *bulk
 	size  int
 	turn  chan struct{} // closed when it may be sent
 	sent  time.Time
@@ -49,7 +50,7 @@ const bulkGain = 1.5
 
 // enter waits until a large request may be sent. Unless it fails, the caller must call leave.
 func (c *Client) enter(ctx context.Context, b *bulk, size int) (*largeRequest, error) {
-	h := &largeRequest{size: size, turn: make(chan struct{})}
+	h := &largeRequest{lane: b, size: size, turn: make(chan struct{})}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, h)
 	b.admit(b.time.Now())
@@ -69,10 +70,28 @@ func (b *bulk) admit(now time.Time) {
 		b.waiting = slices.Delete(b.waiting, 0, 1)
 		h.sent, h.done, h.alone = now, b.done, b.stale(h, now) || b.remeasure
 		b.remeasure = false
-		h.stop = b.time.AfterFunc(tooLong, func() { b.leave(h, false) })
+		h.startTimer()
 		b.requests++
 		b.bytes += h.size
 		close(h.turn)
+	}
+}
+
+func (h *largeRequest) startTimer() {
+	h.stop = h.lane.time.AfterFunc(tooLong, func() { h.lane.leave(h, false) })
+}
+
+// renew keeps a request counted, because it is still leaving. Others beside it would only slow it
+// down. h may be nil.
+func (h *largeRequest) renew() {
+	if h == nil {
+		return
+	}
+	h.lane.mu.Lock()
+	defer h.lane.mu.Unlock()
+	if !h.ended {
+		h.stop()
+		h.startTimer()
 	}
 }
 

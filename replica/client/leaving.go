@@ -12,7 +12,8 @@ import (
 // nothing moves is no reason to wait.
 //
 // One on which bytes move slowly is no reason to wait for long, either: a faulty primary could read a request as slowly as it
-// likes, and so could a carrier. So the timer trusts the links only for some times as long as large requests usually take.
+// likes, and so could a carrier. So the timer trusts the links only for some times as long as large requests usually take,
+// or longer if this host's own uplink proves to be thin (thin.go).
 //
 // A carrier sends the request to each of the others, which takes longer than sending it to the carrier. So the timer leaves it several
 // times as long as the request took to leave this host.
@@ -25,8 +26,9 @@ type Queue struct {
 
 // departing is a large frame on its way to a replica.
 type departing struct {
-	end   uint64 // Queue.Out when it has left
-	moved uint64 // Queue.Moved at the last look
+	end   uint64    // Queue.Out when it has left
+	moved uint64    // Queue.Moved at the last look
+	seen  time.Time // the last look at which that had changed
 }
 
 // sendTo sends a frame to a replica, and notes the place of a large one in the queue.
@@ -47,26 +49,35 @@ func (a *call) sendTo(id wire.ReplicaID, frame []byte) {
 	}
 	a.queued = c.cfg.Time.Now()
 	q := c.cfg.Queue(p)
-	a.frames[id] = departing{q.In, q.Moved}
+	a.frames[id] = departing{end: q.In, moved: q.Moved, seen: a.queued}
 }
 
 // leaves reports whether frames of this call are leaving, or have just left, and may still take their time.
 func (a *call) leaves() bool {
-	if len(a.frames) == 0 || a.took(a.queued) > a.trust() {
+	if len(a.frames) == 0 {
 		return false
 	}
-	moving, stuck := false, false
+	moving, stuck, now := false, false, a.client.cfg.Time.Now()
 	for i := range a.frames {
 		f, q := &a.frames[i], a.client.cfg.Queue(a.client.replicas[i])
-		if q.Out < f.end {
-			moving = moving || q.Moved != f.moved
-			stuck = stuck || q.Moved == f.moved
+		if q.Moved != f.moved {
+			f.moved, f.seen = q.Moved, now
 		}
-		f.moved = q.Moved
+		if q.Out < f.end {
+			// TCP pauses after a loss, and the longer, the thinner the link is.
+			moves := now.Sub(f.seen) <= f.seen.Sub(a.queued)/2 && f.seen.After(a.queued)
+			moving, stuck = moving || moves, stuck || !moves
+		}
+	}
+	if now.Sub(a.queued) > max(a.trust(), a.thin.trust) && (!moving || !a.uplinkMayBeThin(now)) {
+		return false
+	}
+	if moving {
+		a.turn.renew()
 	}
 	before := a.leaving
 	a.leaving = moving
-	return moving || before && !stuck
+	return moving || (before && !stuck)
 }
 
 // queues reports whether the last large frame to a replica has not left yet. Another one behind it would only fill the uplink.
@@ -99,7 +110,7 @@ func (c *membership) carryTimeout() time.Duration {
 func (a *call) awaitCarrier() error {
 	look := max(a.firstLook(), min(a.client.departures.get(), waitMax*a.firstLook())) // in less, a slow link may seem stuck
 	if a.leaves() && a.leaving {
-		a.awaitReplies(look)
+		a.awaitReplies(a.nextLook(look))
 		return nil
 	}
 	a.passing = true

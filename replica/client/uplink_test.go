@@ -11,6 +11,8 @@ import (
 	"bfsd/replica/wire"
 )
 
+const paddingBytes = 64<<10 - 8
+
 // slowUplink is a gateway's only link to all replicas: each frame leaves after those before it.
 type slowUplink struct {
 	mu      sync.Mutex
@@ -32,7 +34,9 @@ func (u *slowUplink) send(to wire.Principal, frame []byte) bool {
 		u.mu.Lock()
 		u.out[to.ID] += uint64(len(frame))
 		u.mu.Unlock()
-		u.g.arrive(wire.ReplicaID(to.ID), frame)
+		if len(frame) != paddingBytes {
+			u.g.arrive(wire.ReplicaID(to.ID), frame)
+		}
 	})
 	return true
 }
@@ -142,6 +146,7 @@ func ownLinks(g *group, carriers bool) (c *Client, links [4]*slowUplink) {
 	c = g.connect(func(cfg *Config) {
 		cfg.Send = func(to wire.Principal, frame []byte) bool { return links[to.ID].send(to, frame) }
 		cfg.Queue = func(p wire.Principal) Queue { return links[p.ID].queue(p) }
+		cfg.Pad = func(to wire.Principal) { links[to.ID].send(to, make([]byte, paddingBytes)) }
 		if carriers {
 			cfg.Carries = func(wire.Principal) bool { return true }
 		}
@@ -310,6 +315,21 @@ func TestASilentReplierHardlyDelaysALargeWrite(t *testing.T) {
 		}
 		if c.Stats().MissingResults == 0 {
 			t.Error("the silent replica was no replier")
+		}
+		c.Close()
+		time.Sleep(time.Hour) // what is on its way arrives
+	})
+}
+
+// Nothing is known of the uplink yet, and replica 1 reads the first request ever so slowly. That must not pass for a thin uplink.
+func TestASlowReaderIsNoThinUplink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		g.relays = true
+		c, links := ownLinks(g, true)
+		links[1].rate = 1000
+		if took := invokeMiB(t, c); took < tooLong || took > tooLong+2*time.Second {
+			t.Errorf("it took %v", took)
 		}
 		c.Close()
 		time.Sleep(time.Hour) // what is on its way arrives

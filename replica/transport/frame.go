@@ -25,6 +25,11 @@ const (
 	partMax = 4*recordSize - 2*headerSize
 )
 
+// padding is queued like a frame, but consists of the headers of keep-alives, which all releases skip.
+var padding = make([]byte, partMax)
+
+func isPadding(frame []byte) bool { return len(frame) > 0 && &frame[0] == &padding[0] }
+
 // frameBuffer holds many small frames. It is shorter than a TLS record, so most bytes of a large frame pass it by.
 const frameBuffer = 4 << 10
 
@@ -143,6 +148,10 @@ func (f *frameReader) fill(frame []byte, from, to int) error {
 
 // writeFrame appends a frame to a link's buffer, which is written out as it fills.
 func writeFrame(w *bufio.Writer, frame []byte) error {
+	if isPadding(frame) {
+		_, err := w.Write(frame)
+		return err
+	}
 	return writePart(w, part{frame: frame, to: len(frame)})
 }
 

@@ -23,6 +23,16 @@ func kernelQueue(c net.Conn) (bytes int) {
 	return bytes
 }
 
+// kernelDelivered counts the segments that the peer's machine has confirmed, also those behind a lost one.
+func kernelDelivered(c net.Conn) (segments uint64, known bool) {
+	withSocket(c, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			segments = uint64(info.Delivered)
+		}
+	})
+	return segments, segments > 0 // the handshake counts, from Linux 4.18 on
+}
+
 // kernelRoundTrip returns the shortest recent round trip of a connection; 0: unknown.
 func kernelRoundTrip(c net.Conn) (trip time.Duration) {
 	withSocket(c, func(fd int) {

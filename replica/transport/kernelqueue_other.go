@@ -14,3 +14,5 @@ func kernelQueue(net.Conn) int { return 0 }
 func limitUnsent(net.Conn) {}
 
 func kernelRoundTrip(net.Conn) time.Duration { return 0 }
+
+func kernelDelivered(net.Conn) (segments uint64, known bool) { return 0, false }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,7 @@ type link struct {
 
 	complaint Complaint // the peer's
 
-	bulkEnd atomic.Uint64 // meter.out after the last part of a large frame
+	bulkEnd atomic.Uint64 // meter.out after the last bytes of a bulky frame
 
 	retired atomic.Bool // replaced by a newer link
 	busy    atomic.Bool // its reader is not waiting for the peer, but for this process
@@ -116,7 +117,7 @@ func (l *link) write() error {
 			return errReplaced // or closed, with its reason already set
 		}
 		var err error
-		if p.frame == nil {
+		if p.frame == nil && !slices.ContainsFunc(frames, isBulky) {
 			err = writeAll(w, frames, p)
 		} else {
 			err = l.meter.gather(func() error { return writeAll(w, frames, p) })
@@ -132,6 +133,9 @@ func (l *link) write() error {
 			return fmt.Errorf("writing: %w", err)
 		}
 		for _, frame := range frames {
+			if isPadding(frame) {
+				continue
+			}
 			l.peer.sent(frame)
 			if l.sent != nil && len(frame) > 0 {
 				l.sent(frame)

@@ -30,8 +30,8 @@ type queue struct {
 	begun   int    // bytes of the first large frame that the drainer has taken
 	frames  int    // waiting, or taken but not released yet
 	bytes   int    // of these
-	bulk    int    // of these, in large frames
-	total   uint64 // bytes of large frames ever added
+	bulk    int    // of these, in bulky frames
+	total   uint64 // bytes of bulky frames ever added
 	dropped uint64
 }
 
@@ -43,6 +43,9 @@ type part struct {
 }
 
 func (p part) isLast() bool { return p.to == len(p.frame) }
+
+// isBulky reports whether a frame counts for Transport.Progress. It may be too short for parts.
+func isBulky(frame []byte) bool { return len(frame) > recordSize }
 
 func newQueue(linked, unlinked bounds) *queue {
 	q := &queue{linked: linked, unlinked: unlinked}
@@ -66,10 +69,12 @@ func (q *queue) lend(frame []byte, in *buffer.Buffer) bool {
 	}
 	if len(frame) > partMax {
 		q.large = append(q.large, part{frame: frame, in: in.Hold()})
-		q.bulk += len(frame)
-		q.total += uint64(len(frame))
 	} else {
 		q.small = append(q.small, frame)
+	}
+	if isBulky(frame) {
+		q.bulk += len(frame)
+		q.total += uint64(len(frame))
 	}
 	q.frames++
 	q.bytes += len(frame)
@@ -161,7 +166,7 @@ func (q *queue) release(frames ...[]byte) {
 func (q *queue) free(frame []byte) {
 	q.frames--
 	q.bytes -= len(frame)
-	if len(frame) > partMax {
+	if isBulky(frame) {
 		q.bulk -= len(frame)
 	}
 }

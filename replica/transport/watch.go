@@ -20,7 +20,12 @@ type watch struct {
 	silent, blocked int // ticks
 }
 
-const ticksToDeath = 3
+const (
+	ticksToDeath = 3
+	// ticksForAWrite replaces it for frames that wait, if only the end of a write shows progress. One
+	// write has a part of a frame, and four connections may share a thin link.
+	ticksForAWrite = 10 * ticksToDeath
+)
 
 func (w *watch) tick(now *link) {
 	if now != w.link {
@@ -30,7 +35,8 @@ func (w *watch) tick(now *link) {
 		return
 	}
 	now.peer.trip.Store(int64(roundTrip(now.meter.Conn)))
-	in, out := now.meter.in.Load(), now.meter.out.Load()
+	segments, counted := delivered(now.meter.Conn)
+	in, out := now.meter.in.Load(), now.meter.out.Load()+segments
 	waiting, _, _ := now.peer.queue.load()
 	w.silent++
 	if in != w.in || now.busy.Load() {
@@ -44,7 +50,7 @@ func (w *watch) tick(now *link) {
 	switch {
 	case w.silent > ticksToDeath:
 		now.close(fmt.Errorf("%w (%d checks)", errSilent, w.silent))
-	case w.blocked > ticksToDeath:
+	case w.blocked > ticksForAWrite, w.blocked > ticksToDeath && counted:
 		now.close(fmt.Errorf("%w (%d checks)", errStuck, w.blocked))
 	case waiting == 0:
 		now.peer.queue.push(nil) // keep-alive

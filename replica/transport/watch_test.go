@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -72,5 +73,23 @@ func TestAPeerWhoseFramesWaitForTheHandlerIsNotSilent(t *testing.T) {
 	l.busy.Store(false)
 	if !ended() {
 		t.Error("the link of a silent peer was kept")
+	}
+}
+
+// Without the kernel's counters, a write to a thin link shows no progress until it has ended.
+func TestWithoutCountersAWriteMayTakeLonger(t *testing.T) {
+	conn, other := net.Pipe()
+	defer other.Close()
+	room := bounds{frames: 8, bytes: 1 << 20}
+	l := &link{peer: &peer{queue: newQueue(room, room)}, meter: &meteredConn{Conn: conn}, closed: make(chan struct{})}
+	l.peer.queue.push(make([]byte, partMax))
+	var w watch
+	ticks := 0
+	for ; l.reason == nil && ticks < 100; ticks++ {
+		l.meter.in.Add(headerSize) // the peer's keep-alive
+		w.tick(l)
+	}
+	if ticks != ticksForAWrite+1 || !errors.Is(l.reason, errStuck) {
+		t.Errorf("after %d ticks the link's end is %v", ticks, l.reason)
 	}
 }
