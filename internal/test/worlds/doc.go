@@ -32,6 +32,8 @@
 //   - a change that is sent again gets its first reply;
 //   - no abandoned change undoes a later, confirmed one;
 //   - every listing, copy and snapshot has what it should;
+//   - around a change of replicas, each catches up within a bound, although a slow one may stay behind
+//     for as long as the users go on;
 //   - after the last fault, all calls end and all replicas reach the same state, each within a bound;
 //   - no replica has to repair its state, because none computes a wrong one;
 //   - no replica takes its store for damaged, because no fault damages one;

@@ -1,6 +1,7 @@
 package worlds
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -132,7 +133,7 @@ func (w *life) isolate(g *world.Gateway, rng *rand.Rand) {
 // changeReplicas replaces a replica, shrinks a large group, or only changes the keys. An episode
 // begins with the operator's command.
 func (w *life) changeReplicas(rng *rand.Rand) {
-	w.awaitEqual() // as bfsd member does
+	w.awaitCaughtUp() // as bfsd member does
 	next := slices.Clone(w.Replicas)
 	if i := rng.IntN(len(next)); rng.IntN(3) == 0 {
 		next = next[:4]
@@ -148,7 +149,7 @@ func (w *life) changeReplicas(rng *rand.Rand) {
 		faults.Go(func() { w.episode(rng) })
 		w.Order(next...)
 	}()
-	w.awaitEqual()
+	w.awaitCaughtUp()
 	w.hosts = slices.DeleteFunc(w.hosts, func(h *host) bool { return !slices.Contains(next, h.Replica) })
 }
 
@@ -288,4 +289,30 @@ func TestAllDisksAreAwayAfterAPowerCut(t *testing.T) {
 			w.Must(w.newClerk(rng).verify(w.Context()))
 		})
 	}
+}
+
+// A replica that is slower than the users' calls is never level with the others while these go on.
+// It is correct, and the replicas must change all the same. In generated worlds such a replica has a
+// slow disk and no memory for files. Here long lines make its lag steady.
+func TestTheReplicasChangeBesideOneThatAlwaysLags(t *testing.T) {
+	tier.Check(t)
+	live(t, 1, func(w *life, rng *rand.Rand) {
+		leader := primary(w.World)
+		slow := w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.Replica != leader })]
+		for _, m := range w.Machines {
+			if m != slow.Machine {
+				w.Net.Set(m, slow.Machine, func(l *simnet.Line) { l.Delay = 400 * time.Millisecond })
+			}
+		}
+		users := w.newUserGroup()
+		defer users.abandon()
+		users.add(fork(rng), 20*time.Millisecond, func(ctx context.Context, rng *rand.Rand) error {
+			return w.mounts[0].chmod(ctx, ".", 0o700|rng.Uint32N(0o100))
+		})
+		w.Until("a lag", func() bool { return slow.Status().Executed+4 < leader.Status().Executed })
+		w.changeReplicas(rng)
+		close(users.enough)
+		users.running.Wait()
+		w.awaitEqual()
+	})
 }

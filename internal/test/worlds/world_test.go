@@ -2,6 +2,7 @@ package worlds
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -76,6 +77,7 @@ func (w *life) start(rng *rand.Rand) {
 	for i, rank := range rng.Perm(len(w.Replicas)) {
 		if w.hurried() && rng.IntN(2) == 0 {
 			w.Replicas[i].PageMemory = 1 // every stored page leaves memory
+			w.Tracef("%s has no memory for files after all", w.Replicas[i].Name)
 		}
 		if rank < hasty {
 			w.supervise(w.Replicas[i], hastyPatience)
@@ -230,14 +232,40 @@ func (w *life) failf(format string, args ...any) {
 	w.T.Errorf(format, args...)
 }
 
-// awaitEqual waits until all replicas run, and have the same state.
+// awaitEqual waits until all replicas run, and have the same state. No user may be at work: a slow
+// replica could then stay behind for ever.
 func (w *life) awaitEqual() {
-	began := time.Now()
-	w.Await(func() error {
+	w.awaitReplicas("become equal", func() error {
 		_, err := world.Equal(w.Replicas)
 		return err
 	})
+}
+
+// awaitCaughtUp waits until all replicas vote, and have executed what any had committed at the call.
+// Users may go on meanwhile.
+func (w *life) awaitCaughtUp() {
+	var epoch, committed uint64
+	for _, r := range w.Replicas {
+		s := r.Status()
+		epoch, committed = max(epoch, s.EpochNumber()), max(committed, s.Committed)
+	}
+	w.awaitReplicas("catch up", func() error {
+		for _, r := range w.Replicas {
+			s := r.Status()
+			votes := s.Root != "" && !s.InDoubt && s.EpochNumber() == epoch
+			if !votes || s.Committed < committed {
+				return fmt.Errorf("%s does not vote beyond batch %d of epoch %d: %+v", r.Name, committed, epoch, s)
+			}
+		}
+		return nil
+	})
+}
+
+// awaitReplicas fails the run if check does not succeed in time.
+func (w *life) awaitReplicas(what string, check func() error) {
+	began := time.Now()
+	w.Await(check)
 	if took := time.Since(began); took > patience {
-		w.failf("the replicas took %v to become equal", took)
+		w.failf("the replicas took %v to %s", took, what)
 	}
 }
