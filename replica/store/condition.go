@@ -143,7 +143,7 @@ func (s *Store) adopt(o Options, found *findings, stable wire.Seq, checkpointed 
 	}
 	err = s.note(c, [2][]byte{{prefixFormat}, {format}}, [2][]byte{{prefixIdentity}, m.store[:]}, [2][]byte{{prefixOwner}, o.Owner}, epochPair(s.epoch))
 	if err == nil && o.Durability == OS { // the log is not synced, and tables without an identity would count as damage
-		if err = s.db.Flush(); err != nil {
+		if err = s.flush(); err != nil {
 			return fmt.Errorf("storing the store's identity: %w", err)
 		}
 	}

@@ -59,5 +59,23 @@ func (s *Store) flushDeletions() error {
 	if s.flushedAt = s.shadowed; s.pairsInTables() < shadowedMost {
 		return nil
 	}
-	return s.db.Flush()
+	return s.flush()
+}
+
+// startFlush begins to flush the memtable, and returns a channel that is closed at the end. Pebble
+// changes the log file for that, so this takes its turn among the writers (see write).
+func (s *Store) startFlush() (<-chan struct{}, error) {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	return s.db.AsyncFlush()
+}
+
+// flush flushes the memtable. Writers wait only for its start.
+func (s *Store) flush() error {
+	flushed, err := s.startFlush()
+	if err != nil {
+		return err
+	}
+	<-flushed
+	return nil
 }

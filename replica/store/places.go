@@ -340,5 +340,5 @@ func (s *Store) harden() error {
 	if s.durability != OS {
 		return nil
 	}
-	return s.db.Flush()
+	return s.flush()
 }

@@ -55,6 +55,11 @@ func (d *Drive) Set(change func(*State)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change(&d.state)
+	d.wake()
+}
+
+// wake makes waiting operations look at the state again. The caller holds the lock.
+func (d *Drive) wake() {
 	close(d.changed)
 	d.changed = make(chan struct{})
 }
@@ -66,6 +71,7 @@ type Mount struct {
 	over  bool // what the process's goroutines still do reaches a copy of the disk, without faults
 
 	openings map[string]int // reads of each table that readsAtOnce has allowed
+	ingested time.Time      // when Pebble last linked a table in order to ingest it
 }
 
 // Mount gives a process the drive.
@@ -132,14 +138,18 @@ func flushes(op errorfs.Op) bool {
 // directories are used under mutexes of Pebble or of the store, and simulated time would stand still
 // if another goroutine waited for one. The caller holds the drive's lock.
 func (m *Mount) delay(op errorfs.Op) {
+	if op.Kind == errorfs.OpLink && within(".ingestLinkLocal") {
+		m.ingested = time.Now()
+		m.drive.wake()
+	}
 	if ext := filepath.Ext(op.Path); ext != ".log" && ext != ".sst" && filepath.Base(op.Path) != "blocks" {
 		return
 	}
 	switch s := &m.drive.state; {
 	case reads(op) && s.Read > 0 && !m.readsAtOnce(op.Path):
-		m.wait(s.Read, false)
+		m.wait(op, s.Read)
 	case flushes(op) && (s.Flush > 0 || s.Stalled) && !within(".(*DB).Close") && !within(".(*DB).rotateWAL"):
-		m.wait(s.Flush, true)
+		m.wait(op, s.Flush)
 	}
 }
 
@@ -167,13 +177,19 @@ func within(method string) bool {
 	})
 }
 
-func (m *Mount) wait(takes time.Duration, stalls bool) {
+// holdsUpIngestion reports whether an operation must end at once. An ingestion may change the log
+// file under the mutex that writers need, and then waits for the flush that is under way.
+func (m *Mount) holdsUpIngestion(op errorfs.Op) bool {
+	return flushes(op) && filepath.Ext(op.Path) == ".log" && m.ingested.Equal(time.Now())
+}
+
+func (m *Mount) wait(op errorfs.Op, takes time.Duration) {
 	d := m.drive
-	for end := time.Now().Add(takes); !m.over; d.mu.Lock() {
+	for end := time.Now().Add(takes); !m.over && !m.holdsUpIngestion(op); d.mu.Lock() {
 		var done <-chan time.Time
 		if left := time.Until(end); left > 0 {
 			done = time.After(left)
-		} else if !stalls || !d.state.Stalled {
+		} else if !flushes(op) || !d.state.Stalled {
 			return
 		}
 		changed := d.changed
