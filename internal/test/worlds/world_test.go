@@ -1,11 +1,14 @@
 package worlds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"bfsd/internal/test/world"
@@ -201,6 +204,8 @@ func (w *life) use(ctx context.Context, enough <-chan struct{}, rng *rand.Rand, 
 		select {
 		case <-enough:
 			return
+		case <-ctx.Done(): // a cache may answer all its calls, so that none fails
+			return
 		case <-stirred:
 			hurry = rng.IntN(4)
 			continue
@@ -241,21 +246,23 @@ func (w *life) awaitEqual() {
 	})
 }
 
-// awaitCaughtUp waits until all replicas vote, and have executed what any had committed at the call.
-// Users may go on meanwhile.
+// awaitCaughtUp waits until all replicas vote in one epoch, and have executed what any had committed
+// when they first did. Users may go on meanwhile.
 func (w *life) awaitCaughtUp() {
-	var epoch, committed uint64
-	for _, r := range w.Replicas {
-		s := r.Status()
-		epoch, committed = max(epoch, s.EpochNumber()), max(committed, s.Committed)
-	}
+	var goal uint64
 	w.awaitReplicas("catch up", func() error {
+		epoch := new(w.Replicas[0].Status()).EpochNumber()
+		var committed []uint64
 		for _, r := range w.Replicas {
 			s := r.Status()
-			votes := s.Root != "" && !s.InDoubt && s.EpochNumber() == epoch
-			if !votes || s.Committed < committed {
-				return fmt.Errorf("%s does not vote beyond batch %d of epoch %d: %+v", r.Name, committed, epoch, s)
+			if s.Root == "" || s.InDoubt || s.EpochNumber() != epoch {
+				return fmt.Errorf("%s does not vote in epoch %d: %+v", r.Name, epoch, s)
 			}
+			committed = append(committed, s.Committed)
+		}
+		goal = cmp.Or(goal, slices.Max(committed))
+		if slices.Min(committed) < goal {
+			return fmt.Errorf("the replicas have committed %v, and not all batch %d", committed, goal)
 		}
 		return nil
 	})
@@ -268,4 +275,18 @@ func (w *life) awaitReplicas(what string, check func() error) {
 	if took := time.Since(began); took > patience {
 		w.failf("the replicas took %v to %s", took, what)
 	}
+}
+
+// A world that has failed must end, or it prints no trace, and no later world runs.
+func TestAnAbandonedUserEndsAlthoughNoCallFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &life{World: &world.World{T: t}}
+		users := w.newUserGroup()
+		users.add(rand.New(rand.NewPCG(1, 1)), time.Second, func(context.Context, *rand.Rand) error { return nil })
+		late := time.AfterFunc(time.Minute, func() { close(users.enough) })
+		users.abandon()
+		if !late.Stop() {
+			t.Error("the user went on")
+		}
+	})
 }
