@@ -1,6 +1,7 @@
 package order
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -67,14 +68,17 @@ func (p *pipeline) holds(w *pendingWrite, end uint64) bool {
 		return false
 	}
 	skips := fsop.SkipsWrites(end, w.From) && p.last.Used >= p.last.Size
+	inGap := func(other *pendingWrite) bool { return other.End > end && other.End <= w.From }
 	if w.overdue && skips && end > p.last.Size {
 		return true // the missing call may wait for the memory of the writes below it
+	}
+	if w.overdue && skips && slices.ContainsFunc(p.ready(), inGap) {
+		return true // it has come while nothing could leave
 	}
 	if w.overdue {
 		*p.all.expired.slot(p.user) = expiredWait{p.user, time.Now()}
 		return false
 	}
-	inGap := func(other *pendingWrite) bool { return other.End > end && other.End <= w.From }
 	held := (skips && !p.all.expired.lately(p.user)) || slices.ContainsFunc(p.waiting, inGap)
 	if held && w.hold == nil {
 		w.hold = time.AfterFunc(swapWait, func() { p.change(func() { w.overdue = true }) })
@@ -82,20 +86,38 @@ func (p *pipeline) holds(w *pendingWrite, end uint64) bool {
 	return held
 }
 
+// ready returns the waiting writes before the first that has not had its turn. That one may wait for a
+// held write, so none may be held for it without a timer.
+func (p *pipeline) ready() []*pendingWrite {
+	i := slices.IndexFunc(p.waiting, func(w *pendingWrite) bool { return w.state == writeArrived })
+	if i < 0 {
+		return p.waiting
+	}
+	return p.waiting[:i]
+}
+
 // attributes returns those of a write's file, or nil if its pipeline needs none or has them. While
 // writes are in flight, their results tell the size. Between them it can change in any way.
 func (w *pendingWrite) attributes(b Backend) *fsop.Attr {
 	p := w.pipeline
 	p.all.mu.Lock()
-	known, busy := p.last != nil, len(p.left) > 0
+	last, busy := p.last, len(p.left) > 0
 	p.all.mu.Unlock()
-	if (known && busy) || w.End < fsop.SwappedPages*fsop.PageSize {
+	if (last != nil && busy) || w.End < fsop.SwappedPages*fsop.PageSize {
 		return nil
 	}
-	if cached := b.Cached(); cached != nil || known {
-		return cached
+	cached := b.Cached()
+	if guess := cmp.Or(cached, last); guess == nil || w.doubts(guess.Size) {
+		return b.Stat()
 	}
-	return b.Stat()
+	return cached
+}
+
+// doubts reports whether a write suggests that its file has been emptied or extended since it had a
+// size. Other writes are not worth a round trip.
+func (w *pendingWrite) doubts(size uint64) bool {
+	rewrites := w.From < size && (w.From == 0 || fsop.SkipsWrites(0, w.From))
+	return rewrites || fsop.SkipsWrites(size, w.From)
 }
 
 // learn takes attributes of the file, which may be nil. They come in any order, so only newer ones
