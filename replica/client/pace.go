@@ -37,5 +37,17 @@ func (a *average) late() time.Duration { return patience * a.get() }
 // calls wait several times as long for the next dead primary.
 func (u *usual) took(d time.Duration) { u.add(min(d, max(u.floor/2, 2*u.get()))) }
 
+// tookBeside is took for one of so many calls in flight. These share their delays, so together they
+// lower the average as much as one does. Otherwise one quick batch would erase it.
+//
+// The times of results must not be weighed like that: late ones would count more than timely ones,
+// so f repliers could raise the time that the client gives them.
+func (u *usual) tookBeside(d time.Duration, calls int) {
+	if old := u.get(); d < old {
+		d = old - (old-d)/time.Duration(max(1, calls))
+	}
+	u.took(d)
+}
+
 // timeout is the time from which on it is late, but between one and waitMax times the floor.
 func (u *usual) timeout() time.Duration { return min(max(u.late(), u.floor), waitMax*u.floor) }

@@ -9,7 +9,10 @@ import (
 
 func TestNoDefenceFiresInARush(t *testing.T) {
 	tier.Slow(t)
-	seeds := []uint64{12561} // quick reads beside a long queue of changes
+	seeds := []uint64{
+		12561,    // quick reads beside a long queue of changes
+		42000062, // one quick batch between slow ones
+	}
 	for i := range uint64(tier.Size(t, tier.Pick(2, 20))) {
 		seeds = append(seeds, (i+1)*rushEvery)
 	}
