@@ -12,6 +12,20 @@ type backlog struct {
 	mu     sync.Mutex
 	sent   time.Time // the newest ordered call that has its result
 	served time.Time // the last result
+
+	repaired time.Time // the last result of a chain's request that was repeated (chain.go)
+}
+
+func (b *backlog) repair(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.repaired = now
+}
+
+func (b *backlog) repairedSince(sent time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.repaired.After(sent)
 }
 
 func (b *backlog) advance(sent, now time.Time) {
