@@ -19,18 +19,25 @@ const (
 	// virtualHeader is the length of the header for the kernel, which comes before a frame.
 	virtualHeader = 10
 	addressLength = 6
+	// toHub is the interface through which delayed frames leave for the hub.
+	toHub = "slow"
 )
 
 // Delay makes each frame from, to and between the hosts take longer; the hub is no host here. It replaces the switch between them by one
 // in this process, because few kernels have a delay of their own (netem). That costs some processor time and some 0.1 ms for each
 // frame. Hosts that are added later have no delay.
 func (l *Lab) Delay(ctx context.Context, delay time.Duration) error {
+	return l.replaceSwitch(ctx, delay, 0)
+}
+
+// replaceSwitch starts a slowSwitch.
+func (l *Lab) replaceSwitch(ctx context.Context, delay time.Duration, loseEvery int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.slow != nil {
 		return errors.New("delay a lab's network: it has a delay already")
 	}
-	const inner, outer = "slow", "slow-port"
+	const inner, outer = toHub, "slow-port"
 	commands := []string{"link add " + inner + " type veth peer name " + outer, "link set " + inner + " up", "link set " + outer + " master " + l.bridge + " up"}
 	ports, addresses := []string{inner}, []string{""}
 	for _, h := range l.hosts[1:] {
@@ -46,6 +53,7 @@ func (l *Lab) Delay(ctx context.Context, delay time.Duration) error {
 	if err != nil {
 		return fmt.Errorf("delay a lab's network: %w", err)
 	}
+	s.loseEvery = loseEvery
 	l.slow = s
 	go s.run()
 	return nil
@@ -60,6 +68,9 @@ type slowSwitch struct {
 	queue  []delayed
 	spare  [][]byte
 	done   chan struct{}
+
+	loseEvery int // n if every nth frame from the hosts is lost; 0: none
+	fromHosts int // frames so far
 }
 
 // delayed is a frame on its way.
@@ -161,8 +172,21 @@ func (s *slowSwitch) receive(port int) {
 			}
 			continue
 		}
+		if s.loses(port) {
+			s.spare = append(s.spare, buf)
+			continue
+		}
 		s.queue = append(s.queue, delayed{buf[:n], port, time.Now().Add(s.delay)})
 	}
+}
+
+// loses counts a frame from a port, and reports whether it is to be lost.
+func (s *slowSwitch) loses(port int) bool {
+	if port == 0 || s.loseEvery == 0 {
+		return false
+	}
+	s.fromHosts++
+	return s.fromHosts%s.loseEvery == 0
 }
 
 // deliver sends the frames that are due.

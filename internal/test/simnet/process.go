@@ -41,11 +41,7 @@ func (p *Process) Kill(power bool) {
 		switch {
 		case c.owner != p:
 		case power:
-			s, sent := &c.peer.in, time.Now().Add(n.line(m, c.peer.machine).Delay)
-			for k := len(s.waiting) - 1; k >= 0 && s.waiting[k].at.After(sent); k-- {
-				s.size -= len(s.waiting[k].data)
-				s.waiting = s.waiting[:k]
-			}
+			c.peer.in.dropAfter(time.Now().Add(n.line(m, c.peer.machine).Delay))
 			c.end(nil)
 		default:
 			c.end(syscall.ECONNRESET)
