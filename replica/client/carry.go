@@ -1,6 +1,40 @@
 package client
 
-import "bfsd/replica/wire"
+import (
+	"slices"
+	"time"
+
+	"bfsd/replica/wire"
+)
+
+// nearEnough is a difference between round trips that is too small to choose carriers by.
+const nearEnough = 2 * time.Millisecond
+
+// distant returns the replicas that are over twice as far away as the nearest quorum. No call waits
+// for them, unless they carry it. The quorum itself is never distant, so f+1 correct replicas remain
+// whatever round trips the faulty ones show. Without a quorum of known round trips, none is distant.
+func (c *membership) distant() (set replicas) {
+	if c.cfg.RoundTrip == nil {
+		return 0
+	}
+	known := make([]time.Duration, 0, wire.MaxReplicas)
+	for _, p := range c.replicas {
+		if trip := c.cfg.RoundTrip(p); trip > 0 && c.cfg.Connected(p) {
+			known = append(known, trip)
+		}
+	}
+	if len(known) < c.quorum() {
+		return 0
+	}
+	slices.Sort(known)
+	limit := 2*known[c.quorum()-1] + nearEnough
+	for id, p := range c.replicas {
+		if c.cfg.RoundTrip(p) > limit {
+			set |= 1 << id
+		}
+	}
+	return set
+}
 
 // carry sends a large request through a carrier, and reports whether it did. Replicas that do not pass requests on, or
 // to which sending costs nothing, get it directly.
@@ -27,7 +61,10 @@ func (a *call) carry(r *wire.Request) bool {
 	// others would ask for it meanwhile, and so fill the primary's link with second copies.
 	primary := int(c.views.primary())
 	may := func(id int) bool { return c.cfg.Carries(c.replicas[id]) && a.suits(id) }
-	id, ok := c.carriers.Choose(c.now(), len(a.Op), func(id int) bool { return id != primary && may(id) }, may)
+	backup := func(id int) bool { return id != primary && may(id) }
+	distant := c.distant()
+	near := func(id int) bool { return backup(id) && !distant.include(wire.ReplicaID(id)) }
+	id, ok := c.carriers.Choose(c.now(), len(a.Op), near, backup, may)
 	if !ok {
 		c.carriers.Done(id, len(a.Op))
 		return false

@@ -18,6 +18,7 @@ type uplink struct {
 	g       *group
 	mu      sync.Mutex
 	old     map[wire.ReplicaID]bool // replicas that do not know CARRY
+	trips   []time.Duration         // to each replica; nil: the client has no way to ask
 	large   int
 	carries int
 }
@@ -26,6 +27,9 @@ func (u *uplink) connect() *Client {
 	return u.g.connect(func(c *Config) {
 		c.LargeRequest = 10
 		c.Carries = func(p wire.Principal) bool { return !u.old[wire.ReplicaID(p.ID)] }
+		if u.trips != nil {
+			c.RoundTrip = func(p wire.Principal) time.Duration { return u.trips[p.ID] }
+		}
 		c.Send = func(to wire.Principal, frame []byte) bool {
 			u.mu.Lock()
 			if len(frame) > 500 {
@@ -62,6 +66,52 @@ func TestALargeRequestLeavesTheHostOnce(t *testing.T) {
 			if n := len(slices.DeleteFunc(slices.Clone(u.g.carried), func(at wire.ReplicaID) bool { return at != wire.ReplicaID(id) })); n != share {
 				t.Errorf("replica %d carried %d of 9 requests, want %d", id, n, share)
 			}
+		}
+	})
+}
+
+// Replica 0 is the primary.
+func TestNearReplicasCarry(t *testing.T) {
+	const near, far = 200 * time.Microsecond, 40 * time.Millisecond
+	for _, k := range []struct {
+		name     string
+		trips    []time.Duration
+		carriers []wire.ReplicaID
+	}{
+		{"one is distant", []time.Duration{near, near, far, near}, []wire.ReplicaID{1, 3}},
+		{"one site", []time.Duration{near, near, 8 * near, near}, []wire.ReplicaID{1, 2, 3}},
+		{"all are distant", []time.Duration{far, far, far * 3 / 2, far}, []wire.ReplicaID{1, 2, 3}},
+		{"the quorum needs a distant one", []time.Duration{near, near, far, far}, []wire.ReplicaID{1, 2, 3}},
+		{"a faulty one seems near", []time.Duration{far, 1, far, far}, []wire.ReplicaID{1, 2, 3}},
+		{"a faulty one seems distant", []time.Duration{far, time.Hour, far, far}, []wire.ReplicaID{2, 3}},
+		{"one round trip is known", []time.Duration{0, 0, far, 0}, []wire.ReplicaID{1, 2, 3}},
+		{"none is known", []time.Duration{0, 0, 0, 0}, []wire.ReplicaID{1, 2, 3}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			u := &uplink{g: newGroup(t, 4), trips: k.trips}
+			c := u.connect()
+			for range 9 {
+				mustInvoke(t, c, largeOp, false)
+			}
+			time.Sleep(time.Second) // what is on its way arrives
+			carriers := slices.Compact(slices.Sorted(slices.Values(u.g.carried)))
+			if !slices.Equal(carriers, k.carriers) {
+				t.Errorf("%s: replicas %v carry, want %v", k.name, carriers, k.carriers)
+			}
+		})
+	}
+}
+
+// The quorum needs the distant replica when a near one has no connection.
+func TestAnUnreachableReplicaIsNotNear(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		trips := []time.Duration{1, 1, time.Second, 1}
+		c := newGroup(t, 4).connect(func(c *Config) {
+			c.RoundTrip = func(p wire.Principal) time.Duration { return trips[p.ID] }
+			c.Connected = func(p wire.Principal) bool { return p.ID != 3 }
+		})
+		if set := c.members.Load().distant(); set != 0 {
+			t.Errorf("replicas %04b count as distant", set)
 		}
 	})
 }
