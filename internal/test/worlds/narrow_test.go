@@ -154,14 +154,32 @@ func TestAReplicaKeepsUpOverALinkThatCarriesMoreThanUsersWrite(t *testing.T) {
 		l.write(tier.Stretch(4, 12))
 		l.calls.Wait()
 		t.Logf("%.3f copies, lag %v, longest call %v", copies, lag, l.longest)
-		limit := 3 * time.Second
-		if l.allFar && l.replicas == 7 { // it is not behind, so it carries now and then, which takes 1.7 s
-			limit = 5 * time.Second
-		}
-		if copies > 1.1 || lag > 2*time.Second || l.longest > limit {
-			t.Errorf("want at most 1.1, 2s and %v", limit)
+		if most := l.bounds(); copies > most.copies || lag > most.lag || l.longest > most.call {
+			t.Errorf("want at most %+v", most)
 		}
 	})
+}
+
+// keepingUp has the limits for a replica that keeps up.
+type keepingUp struct {
+	copies    float64
+	lag, call time.Duration
+}
+
+func (s site) bounds() keepingUp {
+	switch {
+	case s.allFar && s.replicas == 7:
+		// The replica is neither distant nor behind, so it carries now and then. That takes 1.7 s, and
+		// the writes that have waited for it then fill its link at once.
+		return keepingUp{1.15, 8 * time.Second, 10 * time.Second}
+	case s.allFar:
+		return keepingUp{1.05, 2 * time.Second, 3 * time.Second}
+	case s.delay < far:
+		return keepingUp{1.05, time.Second, 1500 * time.Millisecond}
+	case s.replicas == 7: // two replicas die at once
+		return keepingUp{1.05, time.Second, 4 * time.Second}
+	}
+	return keepingUp{1.05, time.Second, 3 * time.Second}
 }
 
 func TestAReplicaCatchesUpWithItsSpareBandwidth(t *testing.T) {
@@ -180,7 +198,8 @@ func TestAReplicaCatchesUpWithItsSpareBandwidth(t *testing.T) {
 		setLines(l.World, l.slow.Machine, func(l *simnet.Line) { l.Cut = false })
 		took := 1.0
 		for lag := l.write(1); lag > 2*time.Second; lag = l.write(1) {
-			if took++; took > 1.5*needed {
+			took++
+			if took > 1.35*needed {
 				t.Fatalf("it lags by %v after %v s, and has got %.3f copies", lag, took, l.copies())
 			}
 		}
@@ -202,8 +221,9 @@ func TestAReplicaKeepsUpBesideManySmallCalls(t *testing.T) {
 		})
 		lag := l.write(seconds)
 		t.Logf("%.3f copies, lag %v, %d batches", l.copies(), lag, executed(l.Replicas[1]))
-		if l.mustKeepItsPrimary(); l.copies() > 1.2 || lag > 2*time.Second {
-			t.Error("want at most 1.2 with the small calls' messages, and 2s")
+		l.mustKeepItsPrimary()
+		if l.copies() > 1.15 || lag > time.Second {
+			t.Error("want at most 1.15 with the small calls' messages, and 1s")
 		}
 	})
 }
