@@ -30,6 +30,16 @@ func (p Pace) Lags() bool { return p.BehindMs > lagMax.Milliseconds() }
 // traffic counts bytes since the start.
 type traffic struct{ received, written uint64 }
 
+// Arriving records that some bytes of a large frame have come, after so many earlier ones. It is safe
+// on any goroutine. On a narrow link a frame takes many seconds, and each peer sends one. So counting
+// only whole messages would misstate the rate by a third.
+func (o *Observer) Arriving(earlier, bytes, size int) {
+	if earlier+bytes == size { // from now on it counts as a message, or as state
+		bytes = -earlier
+	}
+	o.progress.unfinished.Add(int64(bytes))
+}
+
 // pace needs mu, like the two that follow, and at least one sample.
 func (p *progress) pace(now time.Time) Pace {
 	pace := Pace{BehindMs: p.behindAt(now, p.executed).Milliseconds()}
@@ -39,7 +49,8 @@ func (p *progress) pace(now time.Time) Pace {
 	case !slices.ContainsFunc(recent, func(s sample) bool { return s.lags }):
 		pace.Written = uint64(rate(float64(last.traffic.written-first.traffic.written), took))
 	case !slices.ContainsFunc(p.samples, func(s sample) bool { return !s.lags }):
-		pace.Received = uint64(rate(float64(last.traffic.received-first.traffic.received), took))
+		// The count falls if a whole frame is refused, or has not been handled yet.
+		pace.Received = uint64(rate(float64(last.traffic.received-min(first.traffic.received, last.traffic.received)), took))
 	}
 	return pace
 }

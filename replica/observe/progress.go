@@ -105,6 +105,8 @@ type progress struct {
 	traffic  traffic            // only the loop writes it, without mu
 	download *transfer.Progress // the current one, or nil
 	fetches  wire.Seq           // checkpoint being fetched
+
+	unfinished atomic.Int64 // bytes of frames whose rest is arriving, or never came
 }
 
 // sample is the replica's position at one time.
@@ -137,7 +139,7 @@ func (p *progress) observe(now time.Time, core *pbft.Core) {
 func (p *progress) add(s sample) {
 	s.adopted, s.download = p.adopted.Load(), p.download
 	s.lags = p.behindAt(s.at, s.executed) > lagMax
-	s.traffic.received += p.totals.TransferredBytes
+	s.traffic.received += p.totals.TransferredBytes + uint64(p.unfinished.Load())
 	if p.download != nil {
 		s.traffic.received += p.download.Bytes.Load()
 		s.bytes = p.download.Bytes.Load() + p.download.Kept.Load()
