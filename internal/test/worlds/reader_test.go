@@ -282,9 +282,11 @@ func (h *hits) count(kinds []string, cached bool) {
 // judges a kind of call only if chance cannot explain that.
 func (h *hits) check(t *testing.T) {
 	t.Helper()
-	const enoughCalls = 500
 	for _, kind := range slices.Sorted(maps.Keys(h.all)) {
-		leastPercent := 10
+		enoughCalls, leastPercent := 500, 10
+		if kind == pageReads {
+			enoughCalls = 2000 // one world makes hundreds, whose share depends on its faults
+		}
 		if kind == rootListings {
 			leastPercent = 3 // the shared files lie in most of them, and keep changing
 		}

@@ -24,6 +24,10 @@ const (
 	longestWrite = 250 * time.Millisecond
 	mostCopies   = 1.5 // one body of three may come twice
 
+	// mostCopiesBesideNarrow lets two bodies of three come twice. A replica fetches what the narrow
+	// link carries, and that link has every second turn while another backup is distant.
+	mostCopiesBesideNarrow = 1.85
+
 	// leastPrimaryRate is in bytes per second. At half of it, one aged large file fills the link for
 	// nearly longestWrite.
 	leastPrimaryRate = 2.5e6
@@ -73,7 +77,11 @@ func (w *life) checkService(c *clerk) {
 	w.Must(bystander.write(0, 1))
 	before := w.Defences()
 	do := func(j job, written int, work func() error) {
-		for check, how := range w.watch(bystander, written, work) {
+		most := mostCopies
+		if j == narrowWrites {
+			most = mostCopiesBesideNarrow
+		}
+		for check, how := range w.watch(bystander, written, most, work) {
 			w.failf("during %s: want that %s, but %s (%.1f MB/s at %s)", j, check, how, w.NarrowRate/1e6, w.Narrow.Name)
 		}
 	}
@@ -105,7 +113,7 @@ func (w *life) checkService(c *clerk) {
 
 // watch returns the checks that fail during some work, and how. written counts the bytes of its large
 // writes: small ones may go to all replicas on purpose, and again with their batch.
-func (w *life) watch(bystander file, written int, work func() error) map[check]string {
+func (w *life) watch(bystander file, written int, most float64, work func() error) map[check]string {
 	failed := map[check]string{}
 	w.awaitEqual()
 	views, received := w.viewsLeft(), w.received()
@@ -117,7 +125,7 @@ func (w *life) watch(bystander file, written int, work func() error) map[check]s
 		failed[steadyViews] = fmt.Sprintf("the replicas had left %s, and now %s", views, now)
 	}
 	for i, now := range w.received() {
-		if copies := float64(now-received[i]) / float64(written); written > 0 && copies > mostCopies {
+		if copies := float64(now-received[i]) / float64(written); written > 0 && copies > most {
 			failed[singleBodies] = fmt.Sprintf("replica %d got %.2f times the data", i, copies)
 		}
 	}
@@ -166,7 +174,7 @@ func TestEachCheckOfTheServiceCanFail(t *testing.T) {
 	live(t, 1, func(w *life, _ *rand.Rand) {
 		const size = 64 << 10
 		large, stalled := open(w.World, 0, "large"), primary(w.World)
-		failed := w.watch(open(w.World, 1, "bystander"), size, func() error {
+		failed := w.watch(open(w.World, 1, "bystander"), size, mostCopies, func() error {
 			stalled.Disk.Set(func(d *disk) { d.Stalled = true })
 			time.AfterFunc(2*time.Second, func() { stalled.Disk.Set(func(d *disk) { d.Stalled = false }) })
 			return errors.Join(large.write(0, size), large.write(0, size))
