@@ -20,7 +20,7 @@
 //   - Queues that overflow. A real thin link loses packets by itself; here a test must set
 //     Line.LoseEvery. Second copies are never lost, and no loss needs a retransmission timeout.
 //   - Fairness. A link serves bytes in the order in which they were written, so a small message
-//     waits for all that other connections have written: up to 256 KiB each, not one short queue.
+//     waits for all that other connections have written: up to 256 KiB each, or Line.Queue.
 //   - Headers and acknowledgements. They take no bandwidth, where real headers take 4 %. A sender
 //     knows of an arrival at once, even if the line back is cut.
 //   - The window on a way without any rate. It stays at 256 KiB, so give long lines a rate.
