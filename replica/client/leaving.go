@@ -57,11 +57,13 @@ func (a *call) leaves() bool {
 	if len(a.frames) == 0 {
 		return false
 	}
-	moving, stuck, now := false, false, a.client.cfg.Time.Now()
+	var moving, stuck, othersMove bool
+	now := a.client.cfg.Time.Now()
 	for i := range a.frames {
 		f, q := &a.frames[i], a.client.cfg.Queue(a.client.replicas[i])
 		if q.Moved != f.moved {
 			f.moved, f.seen = q.Moved, now
+			othersMove = othersMove || q.Out < q.In
 		}
 		if q.Out < f.end {
 			// TCP pauses after a loss, and the longer, the thinner the link is.
@@ -69,6 +71,8 @@ func (a *call) leaves() bool {
 			moving, stuck = moving || moves, stuck || !moves
 		}
 	}
+	// On an uplink that may be thin, its bytes can wait behind theirs for long.
+	moving = moving || (stuck && othersMove && !a.linksAreFast())
 	if now.Sub(a.queued) > max(a.trust(), a.thin.trust) && (!moving || !a.uplinkMayBeThin(now)) {
 		return false
 	}

@@ -28,11 +28,13 @@ type thinProbe struct {
 	over  bool                      // a replica has shown that the uplink is not thin
 }
 
+// linksAreFast reports whether large requests are known to leave in far less than tooLong.
+func (a *call) linksAreFast() bool { return a.trust() < tooLong }
+
 // uplinkMayBeThin reports whether a request that moves, but has used up its trust, gets more time.
 func (a *call) uplinkMayBeThin(now time.Time) bool {
 	t := &a.thin
-	knownFaster := a.trust() < tooLong
-	if t.over || t.trust >= thinMost || knownFaster || a.client.cfg.Pad == nil {
+	if t.over || t.trust >= thinMost || a.linksAreFast() || a.client.cfg.Pad == nil {
 		return false
 	}
 	if t.ends == nil {
