@@ -113,7 +113,7 @@ func (c *membership) carryTimeout() time.Duration {
 // slow, and has others to pass on.
 func (a *call) awaitCarrier() error {
 	look := max(a.firstLook(), min(a.client.departures.get(), waitMax*a.firstLook())) // in less, a slow link may seem stuck
-	if a.leaves() && a.leaving && a.queues(a.only) { // frames for others say nothing about the carrier
+	if a.leaves() && a.leaving && a.queues(a.only) {                                  // frames for others say nothing about the carrier
 		a.awaitReplies(a.nextLook(look))
 		return nil
 	}

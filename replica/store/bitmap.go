@@ -104,3 +104,27 @@ func (m *bitmap) decodeChunk(key, value []byte) bool {
 	}
 	return true
 }
+
+// blockCounts counts the blocks of a bitmap, in all and by chunk.
+type blockCounts struct {
+	all    uint64
+	chunks []uint32
+}
+
+func (t *blockCounts) in(i int) uint64 {
+	if i < len(t.chunks) {
+		return uint64(t.chunks[i])
+	}
+	return 0
+}
+
+func (t *blockCounts) add(i, blocks int) {
+	for len(t.chunks) <= i {
+		t.chunks = append(t.chunks, 0)
+	}
+	t.chunks[i] += uint32(blocks) // wraps for a negative number, like the sum
+	t.all += uint64(blocks)
+}
+
+// recount takes the new content of a chunk, which may be nil.
+func (t *blockCounts) recount(i int, c *chunk) { t.add(i, int(bitmap{c}.count())-int(t.in(i))) }

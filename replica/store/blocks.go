@@ -9,6 +9,7 @@ import (
 	"iter"
 	"os"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -82,6 +83,8 @@ type blocks struct {
 	logFile vfs.File // the same file, only for the log's syncs; nil if the store is read-only
 	on      atomic.Bool
 	written atomic.Uint64 // bytes
+
+	rested time.Time // no blocks should go back to the host before; for the goroutine that writes checkpoints
 }
 
 // openBlocks opens or creates the file, and reads which blocks the checkpoint has.
@@ -117,12 +120,7 @@ func (s *Store) openBlocks(readOnly bool) (err error) {
 		return s.found.unread(fmt.Errorf("opening the file %s: %w", blocksName, err))
 	}
 	b.cut = uint64(size) < stored.end()*blockSize
-	b.mu.Lock()
-	for first := uint64(0); first*blockSize < uint64(size) && first < chunksMax*chunkBlocks; first += 64 {
-		b.backed.set(first, true, nil)
-		b.backed[first/chunkBlocks][first%chunkBlocks/64] = ^uint64(0)
-	}
-	b.mu.Unlock()
+	b.back((uint64(size) + blockSize - 1) / blockSize)
 	b.on.Store(true)
 	b.setReach(b.bytes() / blockSize)
 	return nil
@@ -206,6 +204,13 @@ func (b *blocks) read(places []place, pages []byte) (good int, bad *blockError) 
 	return len(places), nil
 }
 
+// A disk that discards freed blocks delays syncs meanwhile, and all replicas free the same blocks at
+// the same checkpoint. So the store rests after each trim, and frees about 1 GiB or 4,000 holes a second.
+const (
+	blockRest = 4 * time.Microsecond
+	holeRest  = 250 * time.Microsecond
+)
+
 // trim gives some free blocks back to the host, where its file system can take them, and reports whether there are more. No checkpoint or repair may
 // be in progress.
 func (b *blocks) trim() (more bool) {
@@ -213,9 +218,12 @@ func (b *blocks) trim() (more bool) {
 		return false
 	}
 	list, more := b.surplus()
+	var rest time.Duration
 	for _, e := range list {
 		hole.Punch(b.file, int64(e.first*blockSize), int64(e.count*blockSize))
+		rest += holeRest + time.Duration(e.count)*blockRest
 	}
+	b.rested = time.Now().Add(rest)
 	b.commit(b.checkpoint())
 	b.setReach(b.bytes() / blockSize)
 	return more

@@ -2,6 +2,7 @@ package store
 
 import (
 	"maps"
+	"math"
 	"math/bits"
 	"slices"
 	"sync"
@@ -21,6 +22,9 @@ type space struct {
 	narrow  cursor // for any free block
 	wide    cursor // for 64 in a row
 	reach   uint64 // no wide gap from this block on is preferred to a narrow one
+
+	// The counts of three bitmaps. With them, no job reads a chunk that has not changed.
+	storedCount, loggedCount, backedCount blockCounts
 }
 
 // cursor says where a search for some kind of gap continues.
@@ -29,11 +33,15 @@ type cursor struct {
 	full int   // nor before this chunk
 }
 
-// find returns the first block of the lowest gap. begins returns its bit in a word, or 64.
-func (c *cursor) find(begins func(i, word int) int) uint64 {
+// find returns the first block of the lowest gap. It skips the chunks for which mayBegin is false.
+// begins returns the gap's bit in a word, or 64.
+func (c *cursor) find(mayBegin func(i int) bool, begins func(i, word int) int) uint64 {
 	for ; ; c.full++ {
 		if c.full == len(c.from) {
 			c.from = append(c.from, 0)
+		}
+		if !mayBegin(c.full) {
+			continue
 		}
 		for word := &c.from[c.full]; *word < chunkWords; *word++ {
 			if bit := begins(c.full, *word); bit < 64 {
@@ -51,6 +59,9 @@ func (s *space) taken(i, word int) (set uint64) {
 		}
 	}
 	add(s.stored)
+	if set == math.MaxUint64 { // as in nearly all words of a large store
+		return set
+	}
 	add(s.logged)
 	add(s.writing)
 	for _, m := range s.kept {
@@ -64,9 +75,22 @@ func (s *space) taken(i, word int) (set uint64) {
 	return set
 }
 
+// unstored returns the most blocks that can be free in a chunk.
+func (s *space) unstored(i int) uint64 { return chunkBlocks - s.storedCount.in(i) }
+
+func (s *space) mayHaveGap(i int) bool { return s.unstored(i) > 0 }
+
+// mayHaveWideGap counts the next chunk, too, because the gap may end there.
+func (s *space) mayHaveWideGap(i int) bool {
+	return s.unstored(i) > 0 && s.unstored(i)+s.unstored(i+1) >= 64
+}
+
 func (s *space) anyGap(i, word int) int { return bits.TrailingZeros64(^s.taken(i, word)) }
 
 func (s *space) wideGap(i, word int) int {
+	if c := s.stored.chunk(i); c != nil && c[word]>>63 == 1 {
+		return 64
+	}
 	bit := bits.Len64(s.taken(i, word))
 	if next := word + 1; bit < 64 && bits.TrailingZeros64(s.taken(i+next/chunkWords, next%chunkWords)) >= bit {
 		return bit
@@ -85,17 +109,55 @@ func (s *space) allocate(to *bitmap, count int) (list []uint64) {
 	for block := uint64(0); len(list) < count; block++ {
 		if list == nil || s.taken(int(block/chunkBlocks), int(block%chunkBlocks/64))>>(block%64)&1 == 1 {
 			if count >= longRun {
-				block = s.wide.find(s.wideGap)
+				block = s.wide.find(s.mayHaveWideGap, s.wideGap)
 			}
 			if count < longRun || block >= s.reach {
-				block = s.narrow.find(s.anyGap)
+				block = s.narrow.find(s.mayHaveGap, s.anyGap)
 			}
 		}
-		to.set(block, true, nil)
-		s.backed.set(block, true, nil)
+		s.set(to, block, true)
+		s.set(&s.backed, block, true)
 		list = append(list, block)
 	}
 	return list
+}
+
+// set changes one of s's own bitmaps, and its count. The caller holds mu.
+func (s *space) set(in *bitmap, block uint64, member bool) {
+	if in.has(block) == member {
+		return
+	}
+	in.set(block, member, nil)
+	i, change := int(block/chunkBlocks), 1
+	if !member {
+		change = -1
+	}
+	switch in {
+	case &s.logged:
+		s.loggedCount.add(i, change)
+	case &s.backed:
+		s.backedCount.add(i, change)
+	}
+}
+
+// back notes that the host may have given room to all blocks of a file.
+func (s *space) back(blocks uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for first := uint64(0); first < min(blocks, chunksMax*chunkBlocks); first += 64 {
+		s.backed.set(first, true, nil)
+		s.backed[first/chunkBlocks][first%chunkBlocks/64] = math.MaxUint64
+	}
+	for i, c := range s.backed {
+		s.backedCount.recount(i, c)
+	}
+}
+
+// storedBlocks counts the blocks of the stored checkpoint.
+func (s *space) storedBlocks() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.storedCount.all
 }
 
 // setReach bounds what skipped gaps cost, given the blocks that the file takes of the disk. They may
@@ -103,11 +165,11 @@ func (s *space) allocate(to *bitmap, count int) (list []uint64) {
 // size of a disk has space for spareBlocks, and for one in gapsPart.
 func (s *space) setReach(onDisk uint64) {
 	const gapsPart, reachMost = 64, 15 << 40 / blockSize // a file on ext4 ends at 16 TiB
-	stored, kept := s.checkpoint().count(), s.keptOnly()
+	stored, kept := s.storedBlocks(), s.keptOnly()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reach = min(2*stored, reachMost)
-	if onDisk > stored+kept+s.logged.count()+spareBlocks+stored/gapsPart {
+	if onDisk > stored+kept+s.loggedCount.all+spareBlocks+stored/gapsPart {
 		s.reach = 0
 	}
 }
@@ -117,7 +179,8 @@ func (s *space) mark(in *bitmap, member bool, blocks ...uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, block := range blocks {
-		if in.set(block, member, nil); !member {
+		s.set(in, block, member)
+		if !member {
 			s.search(int(block / chunkBlocks))
 		}
 	}
@@ -146,7 +209,10 @@ func (s *space) commit(stored bitmap) {
 	for replaced := range s.readers {
 		*replaced = append(*replaced, s.stored)
 	}
-	differing(s.stored, stored, s.search)
+	differing(s.stored, stored, func(i int) {
+		s.search(i)
+		s.storedCount.recount(i, stored.chunk(i))
+	})
 	differing(s.writing, nil, s.search)
 	s.stored, s.writing = stored, nil
 }
@@ -220,11 +286,25 @@ const spareBlocks = 2 * chunkBlocks
 // holesMost is how many holes are made at a time: each is a transaction of the host's file system.
 const holesMost = 256
 
+// mayHaveSurplus relies on that all blocks in use are backed.
+func (s *space) mayHaveSurplus() bool {
+	s.mu.Lock()
+	backed, needed := s.backedCount.all, s.storedCount.all+spareBlocks
+	s.mu.Unlock()
+	return backed > needed && backed > needed+s.keptOnly()
+}
+
 // surplus takes some of the free blocks that should go back to the host. They are in use until commit.
 func (s *space) surplus() (list []extent, more bool) {
+	if !s.mayHaveSurplus() {
+		return nil, false
+	}
 	stored, spare, blocks := s.checkpoint(), spareBlocks, 0
 	for i := 0; !more; i++ {
 		s.mu.Lock()
+		for i < len(s.backed) && s.backedCount.in(i) <= s.storedCount.in(i) {
+			i++
+		}
 		if i >= len(s.backed) {
 			s.mu.Unlock()
 			break
@@ -238,9 +318,10 @@ func (s *space) surplus() (list []extent, more bool) {
 			if spare -= bits.OnesCount64(free); spare >= 0 {
 				continue
 			}
-			for c[word] &^= free; free != 0; free, blocks = free&(free-1), blocks+1 {
+			for ; free != 0; free, blocks = free&(free-1), blocks+1 {
 				block := uint64(i*chunkBlocks + 64*word + bits.TrailingZeros64(free))
-				s.writing.set(block, true, nil)
+				s.set(&s.backed, block, false)
+				s.set(&s.writing, block, true)
 				if last := len(list) - 1; last >= 0 && list[last].first+list[last].count == block {
 					list[last].count++
 				} else {

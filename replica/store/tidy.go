@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -103,6 +104,15 @@ func (s *Store) Tidy() (more bool, err error) {
 		return false, fmt.Errorf("freeing the blocks of removed pages: %w", err)
 	}
 	return true, nil
+}
+
+// TidyPause is how long the caller should wait before the next Tidy. Finding free blocks needs no
+// pause, because writes may be waiting for them; giving them back to the host does.
+func (s *Store) TidyPause() time.Duration {
+	if len(s.untidy.searches) > 0 || s.untidy.unknown {
+		return 0
+	}
+	return max(0, time.Until(s.blocks.rested))
 }
 
 func (j *search) step() {

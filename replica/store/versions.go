@@ -59,7 +59,9 @@ func (v *versions) keep(s *Store) error {
 // DropVersions drops the earlier checkpoints for which needed returns false. It is for the goroutine that writes checkpoints.
 func (s *Store) DropVersions(needed func(wire.Seq) bool) error {
 	err := s.dropVersions(needed)
-	s.blocks.trim()
+	if !time.Now().Before(s.blocks.rested) {
+		s.blocks.trim()
+	}
 	return err
 }
 
@@ -200,5 +202,5 @@ func (s *Store) KeepsTooMuch() bool {
 		return false
 	}
 	tables := s.pairsInTables()
-	return inBlocks+min(inTables, tables) > keptLeast+(s.blocks.checkpoint().count()*blockSize+tables)/keptPart
+	return inBlocks+min(inTables, tables) > keptLeast+(s.blocks.storedBlocks()*blockSize+tables)/keptPart
 }
