@@ -42,7 +42,7 @@ type Order struct {
 	// it to the state to notice them (SkipsWrites).
 	Sorted bool
 
-	// Unfinished counts the writer's calls for this file, with this one. It and the rest are not encoded.
+	// Unfinished is how many calls for this file the writer has lately had in flight. It and the rest are not encoded.
 	Unfinished int
 	// Queue and Behind belong together. The front end keeps the next write back until the backend has
 	// called Placed for this one, or has ended it. Behind is what Placed got for the last unfinished
