@@ -62,17 +62,9 @@ func (d *differ) nextInode(ino uint64) uint64 {
 	if later != nil && next >= later.NextIno {
 		next = layout.InoMax
 	}
-	layers := v.State.Snapshots.Layers
-	d.budget -= len(layers) / inodes.CostOfChange
-	for i := range layers {
-		if id := layers[i].ID; id >= d.from.Past.ID && (later == nil || id < later.ID) {
-			_, hi := inodes.LayerKeys(id)
-			for _, k := range v.FirstKeys(tree.Key{Hi: inodes.LayerBits(id) + ino + 1}, hi, 1) {
-				next = min(next, k.Hi&fsop.InoLast)
-			}
-		}
-	}
-	return next
+	d.budget -= len(v.State.Snapshots.Layers) / inodes.CostOfChange
+	changed, _ := d.from.NextChanged(ino, later)
+	return min(next, changed)
 }
 
 // compare goes on with an inode at a slot. It returns the next one, 0 after the last.

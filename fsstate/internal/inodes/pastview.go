@@ -187,6 +187,26 @@ func (v View) Suspects(ino uint64, later *Layer, from, end uint64, most int) (li
 	return v.Slots(sources, from, end, most)
 }
 
+// NextChanged returns the lowest number above ino of an inode that has a version between the view's
+// snapshot and a later one (nil: the live files), and a layer with such a version. The number is
+// InoMax if there is none.
+func (v View) NextChanged(ino uint64, later *Layer) (next, layer uint64) {
+	next = layout.InoMax
+	for i := range v.State.Snapshots.Layers {
+		id := v.State.Snapshots.Layers[i].ID
+		if id < v.Past.ID || (later != nil && id >= later.ID) {
+			continue
+		}
+		_, hi := LayerKeys(id)
+		for _, k := range v.FirstKeys(tree.Key{Hi: LayerBits(id) + ino + 1}, hi, 1) {
+			if k.Hi&fsop.InoLast < next {
+				next, layer = k.Hi&fsop.InoLast, id
+			}
+		}
+	}
+	return next, layer
+}
+
 // ListKeysMax bounds the keys that a listing in a snapshot looks at: it has to pass all entries
 // that were made since.
 const ListKeysMax = 1 << 14

@@ -51,6 +51,20 @@ func (r *Reach) Visit(v View, ino uint64) {
 	}
 }
 
+// Pass counts an inode that a scan of layers meets after another. It counts half, because
+// the scan reads only records, in order.
+func (r *Reach) Pass(v View, w *Version, previous uint64) {
+	if w.Ino/RunLength != previous/RunLength || v.Count(layout.PageRange(w.Ino, 0, layout.PageMax)) > smallPages {
+		r.Paged++
+	}
+	r.countKeys(v, w)
+}
+
+// countKeys counts the keys of a version in its layer, which hide the next inodes from ReadAhead.
+func (r *Reach) countKeys(v View, w *Version) {
+	r.extra += int(min(v.Count(w.Key(0), w.Key(^uint64(0))), StepLong/2)) / RunLength
+}
+
 // Jump counts a place that could not be read ahead.
 func (r *Reach) Jump() { r.extra += unforeseen }
 

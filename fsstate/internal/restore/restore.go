@@ -10,6 +10,9 @@
 // inode that still exists outside the restored tree stays there, and a copy takes its place. Files
 // that are made during the restore stay.
 //
+// From fsop.RulesRestoreChanges on, the walks visit only what has changed (marks.go, changes.go), and
+// the first one brings a replaced file back at once (replace.go).
+//
 // Overwritten pages are copied back, while the snapshot of the present keeps what replaced them.
 // For that a restore may take the file system beyond its size. The copies are shared again once the
 // snapshots in between have gone (inodes/sweep.go). Only neighboring snapshots can share a page:
@@ -143,7 +146,8 @@ type restoring struct {
 	elsewhere bool     // that is not the path in the snapshot
 	budget    int      // in looks at a key: see inodes.CostOfChange
 	places    inodes.Reach
-	listed    uint64 // the directory of the last entry
+	listed    uint64   // the directory of the last entry
+	marks     *marking // nil: the restore uses none
 }
 
 // then returns the view of the snapshot.
@@ -165,8 +169,16 @@ func (t *Restorer) Continue() {
 		o.Path = o.To
 	}
 	j.names, _ = pathNames(o.Path)
+	if j.usesMarks() {
+		m, _ := get[marking](t.View(), markingKey)
+		j.marks = &m
+	}
 	for j.job.Wants = (inodes.Need{}); j.budget > 0 && !j.places.Spent(t.View()) && j.job.Wants == (inodes.Need{}) && j.job.Progress.State.Running(); j.budget-- {
 		j.act()
+	}
+	if j.marks != nil && j.job.Progress.State.Running() {
+		j.marks.Yields = !j.marks.Yields
+		t.Keys.Put(markingKey, fsop.AppendValue(nil, j.marks))
 	}
 	t.Keys.Put(restoreKey, fsop.AppendValue(nil, &j.job))
 	t.Effects.Escalate() // they cannot say that contents have changed

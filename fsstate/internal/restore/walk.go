@@ -20,6 +20,10 @@ func (j *restoring) act() {
 	switch {
 	case j.job.File.Live != 0:
 		j.fill()
+	case j.marks.unfinished():
+		j.markParent()
+	case j.scanning():
+		j.scanNext()
 	case !j.View().Inode(j.job.At.Live, &dir) || dir.Type != fsop.TypeDirectory: // somebody has removed it
 		j.ascend()
 	case j.job.Progress.State == fsop.RestoreRemoving:
@@ -49,16 +53,31 @@ func (j *restoring) ascend() {
 		if b, _ := j.Keys.Get(visitKey(r.Depth)); fsop.DecodeAll(b, &r.At) != nil {
 			j.endRestore(r, fsop.RestoreCancelled)
 		}
+	case r.Progress.State == fsop.RestoreRemoving && j.marks != nil && j.marks.Walk == 1 && j.marks.Again:
+		j.beginWalk(fsop.RestoreRemoving)
 	case r.Progress.State == fsop.RestoreRemoving && r.Source != 0:
-		r.Progress.State, r.At = fsop.RestorePlacing, visit{Live: layout.RootIno, Source: layout.RootIno, Own: !j.onPath()}
+		j.beginWalk(fsop.RestorePlacing)
 	default:
 		j.endRestore(r, fsop.RestoreDone)
 	}
 }
 
+// beginWalk begins a walk at the root.
+func (j *restoring) beginWalk(state fsop.RestoreState) {
+	r := &j.job
+	r.Progress.State, r.Depth = state, 0
+	r.At = visit{Live: layout.RootIno, Source: layout.RootIno, Own: state == fsop.RestorePlacing && !j.onPath()}
+	if j.marks != nil && j.marks.Walk > 0 {
+		j.marks.Walk++
+	}
+}
+
 // next returns the entry after the visit's slot in a directory of a view. ino is 0 if that slot has
-// none, and slot is 0 after the last.
-func (j *restoring) next(v inodes.View, dir uint64) (slot uint64, name string, ino uint64) {
+// none, and slot is 0 after the last. live is the directory that the walk is in.
+func (j *restoring) next(v inodes.View, dir uint64, live *inodes.Inode) (slot uint64, name string, ino uint64) {
+	if j.followsChanges() {
+		return j.nextChange(v, live)
+	}
 	after := j.job.At.Slot
 	if j.onPath() && after == 0 {
 		name = j.names[j.job.Depth]
@@ -80,22 +99,21 @@ func (j *restoring) next(v inodes.View, dir uint64) (slot uint64, name string, i
 	if len(slots) == 0 {
 		return 0, "", 0
 	}
-	b, _ := v.Get(layout.EntryKey(dir, slots[0]))
-	ino, text, _ := inodes.ParseEntry(b)
-	j.meet(v, dir, ino)
-	return slots[0], string(text), ino
-}
-
-// meet counts the inode of an entry. The next ones are the directory's other entries, and in a tree
-// that was made at once its neighbors. A directory that leads elsewhere cannot be foreseen.
-func (j *restoring) meet(v inodes.View, dir, ino uint64) {
-	j.View().ReadAhead(ino, j.layer.ID, v.Past != nil, func() (next []uint64) {
-		v.Entries(dir, j.job.At.Slot, func(_ []byte, _, ino uint64) bool {
+	name, ino = entryAt(v, dir, slots[0])
+	j.meet(v, dir, ino, func() (next []uint64) {
+		v.Entries(dir, after, func(_ []byte, _, ino uint64) bool {
 			next = append(next, ino)
 			return len(next) < inodes.PlacesMax
 		})
 		return append(next, inodes.Neighbors(ino)...)
 	})
+	return slots[0], name, ino
+}
+
+// meet counts the inode of an entry. The next ones are the directory's other entries, and in a tree
+// that was made at once its neighbors. A directory that leads elsewhere cannot be foreseen.
+func (j *restoring) meet(v inodes.View, dir, ino uint64, next func() []uint64) {
+	j.View().ReadAhead(ino, j.layer.ID, v.Past != nil, next)
 	if dir != j.listed && j.listed != 0 && !j.places.Near(ino) {
 		j.places.Jump()
 	}
@@ -109,7 +127,7 @@ func (j *restoring) fixed(dir uint64) bool { return j.State.Policy != nil && j.S
 // removeNext deals with the next live name of a directory in the first walk.
 func (j *restoring) removeNext(dir *inodes.Inode) {
 	at := &j.job.At
-	slot, name, ino := j.next(j.View(), dir.Ino)
+	slot, name, ino := j.next(j.View(), dir.Ino, dir)
 	if slot == 0 || j.elsewhere {
 		unwanted := at.Source == 0 && dir.Size == 0 && !j.fixed(dir.Ino)
 		if j.ascend(); unwanted {
@@ -118,6 +136,10 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 		return
 	}
 	at.Slot = slot
+	if slot >= slotLink {
+		j.visitMarked(dir, ino)
+		return
+	}
 	var n, old inodes.Inode
 	if ino >= j.job.Born || !j.View().Inode(ino, &n) {
 		return
@@ -125,6 +147,9 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 	j.job.Progress.Checked++
 	if _, source, found := j.then().Find(at.Source, name); !found || !j.then().Inode(source, &old) {
 		old = inodes.Inode{}
+	}
+	if n.Type == fsop.TypeDirectory {
+		j.visitedByName(ino)
 	}
 	switch {
 	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (old.Ino == ino || j.aboveTop() || j.fixed(ino)):
@@ -136,10 +161,17 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 		j.record(fsop.Removed, &n, dir.Ino, name)
 		j.RemoveEntry(dir, slot, name)
 		j.Unlink(&n, dir.Ino, j.State.WallTime())
-		j.removed(dir)
+		j.removed(dir, ino)
+		j.replaceAtOnce(dir, name, &old)
 	case old.Nlink > 1:
-		j.Keys.Put(linkedKey(ino), layout.AppendNumbers(nil, &ino))
+		j.keepLinked(ino)
 	}
+}
+
+// keepLinked records that a hard-linked file has kept a name in the restored tree, so its other
+// names return to it.
+func (j *restoring) keepLinked(ino uint64) {
+	j.Keys.Put(linkedKey(ino), layout.AppendNumbers(nil, &ino))
 }
 
 // removeDirectory removes the empty directory that the walk has just left, unless somebody has
@@ -154,11 +186,12 @@ func (j *restoring) removeDirectory(n *inodes.Inode) {
 		j.RemoveEntry(&dir, j.job.At.Slot, called)
 		j.Erase(n)
 		dir.Nlink--
-		j.removed(&dir)
+		j.removed(&dir, n.Ino)
 	}
 }
 
-func (j *restoring) removed(dir *inodes.Inode) {
+func (j *restoring) removed(dir *inodes.Inode, ino uint64) {
+	j.markUnlinked(ino)
 	j.TouchDir(dir, j.State.WallTime())
 	j.job.Progress.Removed++
 	j.budget -= inodes.CostOfChange
@@ -167,7 +200,7 @@ func (j *restoring) removed(dir *inodes.Inode) {
 // placeNext deals with the next name of the snapshot's directory in the second walk.
 func (j *restoring) placeNext(dir *inodes.Inode) {
 	at := &j.job.At
-	slot, name, source := j.next(j.then(), at.Source)
+	slot, name, source := j.next(j.then(), at.Source, dir)
 	var old, n inodes.Inode
 	if at.Own && (at.Slot == 0 || slot == 0) && j.then().Inode(at.Source, &old) { // closed before it is filled, and its times afterwards
 		before := *dir
@@ -181,6 +214,11 @@ func (j *restoring) placeNext(dir *inodes.Inode) {
 	}
 	if slot == 0 {
 		j.ascend()
+		return
+	}
+	if slot >= slotLink {
+		at.Slot = slot
+		j.visitMarked(dir, source)
 		return
 	}
 	if j.elsewhere && j.onPath() {
@@ -198,6 +236,9 @@ func (j *restoring) placeNext(dir *inodes.Inode) {
 		n = inodes.Inode{}
 	}
 	at.Slot = slot
+	if known && (old.Type == fsop.TypeDirectory || old.Nlink == 1) { // linkedDone does that for the others
+		j.visitedByName(source)
+	}
 	if known || j.onPath() {
 		j.job.Progress.Checked++
 		j.enter(&n, &old, !taken)

@@ -68,6 +68,10 @@ func (*CommandSnapshots) Kind() Kind { return KindCommandSnapshots }
 // Kind implements Args.
 func (*DescribeSnapshots) Kind() Kind { return KindDescribeSnapshots }
 
+// RulesRestoreChanges is the version from which a restore visits only what has changed since its
+// snapshot, and brings a replaced file back at once. Caches are not concerned.
+const RulesRestoreChanges Rules = 10
+
 // RestoreState says how far a restore is.
 type RestoreState uint8
 
@@ -86,7 +90,7 @@ func (s RestoreState) Running() bool { return s == RestoreRemoving || s == Resto
 // RestoreProgress is what a restore has done.
 type RestoreProgress struct {
 	State    RestoreState
-	Checked  uint64 // names, by both walks
+	Checked  uint64 // names that the walks have visited
 	Removed  uint64 // names
 	Restored uint64 // names that came back, and files that were set back
 	Copied   uint64 // bytes
