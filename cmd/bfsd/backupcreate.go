@@ -36,7 +36,7 @@ bfsd backup restore makes a new cluster from the archive. GNU tar, unlike that o
 
 No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Anybody with that key, or the archive, can read every file: keep both like a root password.
 
-The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names.
+The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names. The command fails at once if they do not fit there. --mirror and --stopped need no such copy.
 
 Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged, or damaged: FILE then has the rest, and the losses are named; 1: anything else.`
 }

@@ -64,7 +64,7 @@ func (c backupRestoreCmd) Run(p *process) error {
 	if err := flags.checkRestore(); err != nil {
 		return err
 	}
-	job := dump.Import{Archive: c.Archive, Trust: c.Trust, Dir: c.Dir}
+	job := dump.Import{Archive: c.Archive, Trust: c.Trust, Dir: c.Dir, Tell: p.tell}
 	in, err := job.Open()
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ Exit code 0: the backup is sound; 5: it is damaged, forged or no backup; 1 or 2:
 }
 
 func (c backupVerifyCmd) Run(p *process) error {
-	job := dump.Import{Archive: c.Archive, Check: true, Trust: c.Trust}
+	job := dump.Import{Archive: c.Archive, Check: true, Trust: c.Trust, Tell: p.tell}
 	in, err := job.Open()
 	if err != nil {
 		return err

@@ -44,7 +44,7 @@ func (c fsckCmd) Run(p *process) error {
 	if c.Dir == "" {
 		c.Dir = clusterdir.DefaultPlace(cluster, c.Config, wire.ReplicaID(*c.ID)).LastDir()
 	}
-	found, err := dump.CheckStopped(p.log, cluster, c.Config, c.Dir, *c.ID)
+	found, err := dump.CheckStopped(p.log, p.tell, cluster, c.Config, c.Dir, *c.ID)
 	if errors.Is(err, dump.ErrNoCheckpoint) {
 		defer p.tell("no file was checked; bfsd backup create --stopped shows which ones the log has")
 		return c.print(p, fsckReport{Problems: []string{}})

@@ -63,6 +63,8 @@ type Progress struct {
 	Bytes atomic.Uint64 // fetched
 	Kept  atomic.Uint64 // bytes that were here already
 	Size  atomic.Uint64 // bytes of the whole state, as the sources say; 0: not known yet
+
+	sizeLeast atomic.Uint64 // bytes that f+1 sources say it has at least; 0: fewer have answered
 }
 
 // unsolicitedMax bounds the unsolicited answers of a source. An honest one may still be answering an earlier download, but
@@ -182,10 +184,23 @@ func (d *Download) Receive(m wire.Message, now time.Time) []Node {
 		if s := d.from(m.Replica); s != nil && !s.gone && m.Root == d.root {
 			s.size = m.Size
 			d.Size.Store(d.median(func(s *source) uint64 { return s.size })) // some may lie
+			d.sizeLeast.Store(d.credibleSize())
 			return d.use(s, m.Nodes, now)
 		}
 	}
 	return nil
+}
+
+// credibleSize is the largest size that f+1 sources confirm, if all replicas are sources. Unlike the
+// median, a faulty one cannot raise it by answering first.
+func (d *Download) credibleSize() uint64 {
+	sizes := make([]uint64, 0, 16)
+	for _, s := range d.sources {
+		sizes = append(sizes, s.size)
+	}
+	slices.Sort(sizes)
+	faulty := (len(sizes) - 1) / 3
+	return sizes[len(sizes)-1-faulty]
 }
 
 // use extracts the missing nodes from an answer of s.

@@ -291,3 +291,14 @@ func TestADownloadDropsASourceOfUnsolicitedNodes(t *testing.T) {
 		t.Error("an honest answer was not used")
 	}
 }
+
+// A copy ends if the state seems too large for its disk, so one liar must not decide the size.
+func TestOneSourceCannotInflateTheCredibleSize(t *testing.T) {
+	f := NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2, 3}, NoCache(), func(wire.ReplicaID, []wire.Digest) {})
+	for i, step := range []struct{ claim, want uint64 }{{1 << 60, 0}, {1000, 1000}, {1000, 1000}} {
+		f.Receive(&wire.Data{Replica: wire.ReplicaID(i), Root: f.root, Size: step.claim}, time.Now())
+		if got := f.sizeLeast.Load(); got != step.want {
+			t.Errorf("after %d answers the size is %d, want %d", i+1, got, step.want)
+		}
+	}
+}

@@ -65,18 +65,30 @@ func Compressed(file io.ReaderAt) bool {
 	return compressionOf(head[:n]) != nil
 }
 
-// Compress lets a function write to a file, with the compression that the file's name stands for.
-func Compress(w io.Writer, name string, write func(io.Writer) error) error {
-	for _, c := range compressions {
+// compressionFor returns the compression that a file's name stands for, or nil.
+func compressionFor(name string) *compression {
+	for i, c := range compressions {
 		if slices.Contains(c.suffixes, strings.ToLower(filepath.Ext(name))) {
-			out, err := c.writer(w)
-			if err != nil {
-				return err
-			}
-			return errors.Join(write(out), out.Close())
+			return &compressions[i]
 		}
 	}
-	return write(w)
+	return nil
+}
+
+// Compresses reports whether Compress compresses a file of this name.
+func Compresses(name string) bool { return compressionFor(name) != nil }
+
+// Compress lets a function write to a file, with the compression that the file's name stands for.
+func Compress(w io.Writer, name string, write func(io.Writer) error) error {
+	c := compressionFor(name)
+	if c == nil {
+		return write(w)
+	}
+	out, err := c.writer(w)
+	if err != nil {
+		return err
+	}
+	return errors.Join(write(out), out.Close())
 }
 
 // expand returns the plain archive in a stream.

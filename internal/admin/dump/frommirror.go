@@ -114,7 +114,7 @@ func (c Import) readMirror(ctx context.Context, in Source, progress Progress) (*
 
 // fromMirror writes the archive of a mirror's state.
 func (c Export) fromMirror(ctx context.Context) (*Exported, error) {
-	source := Import{Archive: c.Mirror, Trust: c.Trust, Check: c.Output == "-", Dir: filepath.Dir(c.Output)}
+	source := Import{Archive: c.Mirror, Trust: c.Trust, Check: c.Output == "-", Dir: filepath.Dir(c.Output), Tell: c.Tell}
 	in, err := source.openMirror()
 	if err != nil {
 		return nil, err

@@ -23,6 +23,8 @@ type Import struct {
 	Check   bool   // no cluster will be made
 	Trust   string // path of the old cluster.toml; "": believe the one in the archive
 	Dir     string // of the new cluster
+
+	Tell func(warning string) // may be nil
 }
 
 // Source is an open archive or mirror. A state that was read from it is usable until Release.
@@ -82,20 +84,31 @@ func (c Import) checkPaths() error {
 	if c.Check {
 		return nil
 	}
-	if err := checkWritable(c.place()); err != nil {
+	if err := checkWritable(c.place().Dir()); err != nil {
 		return fmt.Errorf("writing the new cluster to %s: %w; choose another --dir", c.Dir, err)
 	}
 	return nil
 }
 
-// place is a directory for files that do not fit into memory: on the disk of the new cluster, which
-// has room for them.
-func (c Import) place() string {
-	if c.Check {
-		return os.TempDir()
+// place says where temporary files go: to the disk of the new cluster, if there is one. The index may
+// also lie beside the backup.
+func (c Import) place() spill.Place {
+	place := spill.Place{Warn: c.Tell}
+	if !c.Check {
+		place.Output = nearestDir(c.Dir)
 	}
-	for dir := filepath.Clean(c.Dir); ; dir = filepath.Dir(dir) {
-		if info, err := os.Stat(dir); err == nil && info.IsDir() || dir == filepath.Dir(dir) {
+	info, err := os.Stat(c.Archive)
+	if c.Archive != "-" && err == nil && (info.IsDir() || info.Mode().IsRegular()) {
+		place.Input = nearestDir(c.Archive)
+	}
+	return place
+}
+
+// nearestDir returns path if that is a directory, or else the nearest one above it.
+func nearestDir(path string) string {
+	for dir := filepath.Clean(path); ; dir = filepath.Dir(dir) {
+		info, err := os.Stat(dir)
+		if (err == nil && info.IsDir()) || dir == filepath.Dir(dir) {
 			return dir
 		}
 	}
@@ -104,6 +117,7 @@ func (c Import) place() string {
 // Read reads the backup, and checks it against its own root. Only Verify proves that root.
 func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *backup.Backup, err error) {
 	defer fsservice.CatchLostPage(&err)
+	c.warnOfSpace(in)
 	if in.mirror != nil {
 		return c.readMirror(ctx, in, progress)
 	}

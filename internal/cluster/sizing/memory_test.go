@@ -1,9 +1,12 @@
 package sizing
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"testing"
 
+	"bfsd/internal/base/goruntime"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
@@ -57,6 +60,35 @@ func TestTheHelpNamesTheMemoryThatResizeDoes(t *testing.T) {
 		memory, _, _ := strings.Cut(NeedsOf(cluster, size, 1), " of memory")
 		if !strings.Contains(MemoryHelp(), memory) {
 			t.Errorf("%d bytes need %s, but the help says %q", size, memory, MemoryHelp())
+		}
+	}
+}
+
+func TestTheManualNamesWhatAReplicaNeeds(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/limits.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const gib = 1 << 30
+	tunables := config.DefaultTunables()
+	share := 100 * (runtimeLimit(100*gib, 0) - goruntime.HeapHeadroom) / (100 * gib)
+	statements := []string{
+		fmt.Sprintf("down to %d MiB", memoryLeast(1, 1, config.Disk)>>20),
+		fmt.Sprintf("up to %d %% of the memory", share),
+		fmt.Sprintf("up to %.2f times the size of the files, plus %.1f GiB", needs[1].perByte, float64(needs[1].base)/gib),
+	}
+	for name, size := range map[string]uint64{"1 GiB": gib, "100 GiB": 100 * gib, "1 TiB": 1024 * gib} {
+		disk := float64(diskFor(size, LogBytes(&tunables))) / gib
+		digits := 0
+		if disk < 10 {
+			digits = 1
+		}
+		statements = append(statements, fmt.Sprintf("| %s | %s | %.*f GiB |", name, terminal.Size(memoryLeast(size, 1, config.Disk)), digits, disk))
+	}
+	withoutSeparators := strings.NewReplacer(",", "")
+	for _, statement := range statements {
+		if !strings.Contains(withoutSeparators.Replace(string(page)), withoutSeparators.Replace(statement)) {
+			t.Errorf("docs/limits.md does not say %q", statement)
 		}
 	}
 }

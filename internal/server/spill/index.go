@@ -25,8 +25,8 @@ const (
 	cacheSize = 4 * tableSize
 )
 
-func newIndex(dir string) *index {
-	return &index{disk: tables{FS: vfs.NewMem(), temp: temp{dir: dir}, moved: map[string]extent{}}}
+func newIndex(place Place) *index {
+	return &index{disk: tables{FS: vfs.NewMem(), files: place.indexFiles(), warn: place.Warn, moved: map[string]piece{}}}
 }
 
 // set changes a value, or removes it if it is nil.
@@ -102,7 +102,10 @@ func (x *index) Close() (err error) {
 	if x.db != nil {
 		err, x.db = x.db.Close(), nil
 	}
-	return errors.Join(err, x.disk.temp.close())
+	for _, file := range x.disk.files {
+		err = errors.Join(err, file.close())
+	}
+	return err
 }
 
 type quiet struct{ pebble.Logger }

@@ -23,6 +23,8 @@ type Pages struct {
 	buf  []byte
 	last []byte // the highest key that Put has got
 
+	packer *packer // nil before Pack
+
 	spent     tree.Key // the first of the pages that Release has not freed yet
 	spentMore uint64   // and their number
 }
@@ -31,20 +33,21 @@ var _, _ tree.Scratch = (*Pages)(nil), Stopped{}
 
 // The value of a pair in the database begins with one of these.
 const (
-	tagSmall = iota // its bytes follow
-	tagPlace        // its offset (8 bytes) and length (2) in the file
+	tagSmall  = iota // its bytes follow
+	tagPlace         // its offset (8 bytes) and length (2) in the file
+	tagPacked        // the same, of its compressed bytes
 )
 
 // together is how many pages are read, written or freed at a time.
 const together = 64
 
-// In returns Pages in a file that has them, with a temporary index in a directory.
-func In(file io.ReaderAt, dir string) *Pages { return &Pages{index: newIndex(dir), file: file} }
+// In returns Pages in a file that has them, with a temporary index.
+func In(file io.ReaderAt, place Place) *Pages { return &Pages{index: newIndex(place), file: file} }
 
-// Beside returns Pages in a temporary file in a directory.
-func Beside(dir string) *Pages {
-	t := &temp{dir: dir}
-	return &Pages{index: newIndex(dir), file: t, temp: t}
+// Beside returns Pages in a temporary file.
+func Beside(place Place) *Pages {
+	t := &temp{dir: place.Dir()}
+	return &Pages{index: newIndex(place), file: t, temp: t}
 }
 
 // Keep notes where the file has a page, or puts it into the temporary one. The tree stores shorter
@@ -53,24 +56,36 @@ func (p *Pages) Keep(key, value []byte, at int64) error {
 	if len(value) < tree.PageMin {
 		return nil
 	}
-	if p.temp != nil {
-		if len(p.tail) == together*tree.ValueMax {
-			if err := p.flush(); err != nil {
-				return err
-			}
-		}
-		at = p.temp.end + int64(len(p.tail))
-		p.tail = append(append(p.tail, value...), make([]byte, tree.ValueMax-len(value))...)
+	if p.temp == nil {
+		return p.set(prefixPair, key, placeValue(tagPlace, extent{at, int64(len(value))}))
 	}
-	return p.set(prefixPair, key, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64([]byte{tagPlace}, uint64(at)), uint16(len(value))))
+	if len(p.tail) >= together*tree.ValueMax {
+		if err := p.flush(); err != nil {
+			return err
+		}
+	}
+	before := len(p.tail)
+	at = p.temp.end + int64(before)
+	if p.packer == nil {
+		p.tail = append(append(p.tail, value...), make([]byte, tree.ValueMax-len(value))...)
+		return p.set(prefixPair, key, placeValue(tagPlace, extent{at, int64(len(value))}))
+	}
+	p.tail = p.packer.encoder.EncodeAll(value, p.tail)
+	size := len(p.tail) - before
+	p.packer.count(len(value), size)
+	return p.set(prefixPair, key, placeValue(tagPacked, extent{at, int64(size)}))
 }
 
-func (p *Pages) flush() (err error) {
-	if len(p.tail) > 0 {
-		_, err = p.temp.append(p.tail)
-		p.tail = p.tail[:0]
+func (p *Pages) flush() error {
+	if len(p.tail) == 0 {
+		return nil
 	}
-	return err
+	_, err := p.temp.append(p.tail)
+	p.tail = p.tail[:0]
+	if err != nil {
+		return err
+	}
+	return nil
 }
 
 // Put implements tree.Writer. Only a temporary file takes pages so.
@@ -83,6 +98,7 @@ func (p *Pages) Put(key, value []byte) error {
 	if len(value) >= tree.PageMin {
 		return p.Keep(key, value, 0)
 	}
+	p.packer.count(len(value), len(value))
 	if value != nil {
 		value = append([]byte{tagSmall}, value...)
 	}
@@ -101,13 +117,18 @@ func (p *Pages) free(from, to []byte) error {
 	}
 	var row extent
 	err := p.scan(prefixPair, from, to, func(_, value []byte) bool {
-		if value[0] == tagPlace {
-			if at := placeOf(value).at; at != row.end() {
-				p.temp.free(row)
-				row = extent{at: at}
-			}
-			row.size += tree.ValueMax
+		if value[0] == tagSmall {
+			return true
 		}
+		page := placeOf(value)
+		if value[0] == tagPlace {
+			page.size = tree.ValueMax // with its padding
+		}
+		if page.at != row.end() {
+			p.temp.free(row)
+			row = extent{at: page.at}
+		}
+		row.size += page.size
 		return true
 	})
 	p.temp.free(row)
@@ -123,45 +144,58 @@ func (p *Pages) Small(_ uint64, from, to []byte, yield func(key, value []byte) b
 	return 0, p.scan(prefixPair, from, to, func(key, value []byte) bool { return value[0] != tagSmall || yield(key, value[1:]) })
 }
 
-// row returns the first pages from one key to another that lie one after the other. All but the
-// last are whole.
-func (p *Pages) row(from, to []byte) (keys [][]byte, all extent, err error) {
+// rowPage is a page of a row.
+type rowPage struct {
+	key    []byte
+	size   int64 // in the file
+	packed bool
+}
+
+// row returns the first pages from one key to another that lie one after the other.
+func (p *Pages) row(from, to []byte) (pages []rowPage, all extent, err error) {
 	if err := errors.Join(p.flush(), p.Commit()); err != nil {
 		return nil, all, err
 	}
 	err = p.scan(prefixPair, from, to, func(key, value []byte) bool {
-		if value[0] != tagPlace {
+		if value[0] == tagSmall {
 			return false
 		}
-		page := placeOf(value)
-		if keys == nil {
+		page, packed := placeOf(value), value[0] == tagPacked
+		if pages == nil {
 			all.at = page.at
 		}
 		if page.at != all.end() {
 			return false
 		}
-		keys, all.size = append(keys, bytes.Clone(key)), all.size+page.size
-		return page.size == tree.ValueMax && len(keys) < together
+		pages = append(pages, rowPage{bytes.Clone(key), page.size, packed})
+		all.size += page.size
+		return (packed || page.size == tree.ValueMax) && len(pages) < together
 	})
-	return keys, all, err
+	return pages, all, err
 }
 
 // Pairs implements fsstate.PageStore.
 func (p *Pages) Pairs(_ uint64, from, to []byte, yield func(key, value []byte) bool) (uint64, error) {
-	keys, all, err := p.row(from, to)
-	if err != nil || keys == nil {
+	pages, all, err := p.row(from, to)
+	if err != nil || pages == nil {
 		return 0, err
 	}
 	p.buf = append(p.buf[:0], make([]byte, all.size)...)
 	if _, err := p.file.ReadAt(p.buf, all.at); err != nil {
 		return 0, err
 	}
-	for i, key := range keys {
-		if !yield(key, p.buf[i*tree.ValueMax:min((i+1)*tree.ValueMax, len(p.buf))]) {
+	rest := p.buf
+	for _, page := range pages {
+		value := rest[:page.size]
+		rest = rest[page.size:]
+		if page.packed {
+			value, err = p.packer.expand(value)
+		}
+		if err != nil || !yield(page.key, value) {
 			break
 		}
 	}
-	return 0, nil
+	return 0, err
 }
 
 // Release says that nobody will read a pair again. So the temporary file shrinks as fast as its

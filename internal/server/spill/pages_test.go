@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"bfsd/internal/core/tree"
+	"bfsd/internal/test/kit"
 )
 
 // value makes a page that nobody else has.
@@ -27,7 +28,7 @@ func value(seed uint64, size int) []byte {
 // Pages of a file that lie one after the other are read together.
 func TestARowIsReadAtOnce(t *testing.T) {
 	content := value(1, 100*tree.ValueMax+3000)
-	p := In(bytes.NewReader(content), t.TempDir())
+	p := In(bytes.NewReader(content), Place{})
 	defer p.Close()
 	for at := 0; at < len(content); at += tree.ValueMax {
 		if err := p.Keep(tree.Key{Hi: 9, Lo: uint64(at/tree.ValueMax + 5)}.Append(nil), content[at:min(at+tree.ValueMax, len(content))], int64(at)); err != nil {
@@ -56,7 +57,7 @@ func TestARowIsReadAtOnce(t *testing.T) {
 // Users' files lie in the temporary one: only this user can read it, and it has no name.
 func TestNothingStaysBehind(t *testing.T) {
 	dir := t.TempDir()
-	p := Beside(dir)
+	p := Beside(Place{Output: dir})
 	if err := errors.Join(p.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)), p.flush(), p.Commit(), p.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestAFullDiskIsReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := Beside("/some/where")
+	p := Beside(Place{Output: "/some/where"})
 	p.temp.file = full
 	for i := uint64(1); err == nil && i < 1000; i++ {
 		err = p.Put(tree.Key{Hi: 1, Lo: i}.Append(nil), value(i, tree.ValueMax))
@@ -86,14 +87,14 @@ func TestAFullDiskIsReported(t *testing.T) {
 	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "in /some/where") {
 		t.Errorf("%v", err)
 	}
-	missing := Beside(filepath.Join(t.TempDir(), "none"))
+	missing := Beside(Place{Output: filepath.Join(t.TempDir(), "none")})
 	if err := errors.Join(missing.Put(tree.Key{Hi: 1, Lo: 1}.Append(nil), value(1, tree.ValueMax)), missing.flush()); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%v", err)
 	}
 }
 
 func TestReplacedAndReleasedPagesLeaveTheDisk(t *testing.T) {
-	p := Beside(t.TempDir())
+	p := Beside(Place{Output: t.TempDir()})
 	defer p.Close()
 	const pages = 1000
 	pair := func(n uint64) (key, page []byte) {
@@ -117,13 +118,48 @@ func TestReplacedAndReleasedPagesLeaveTheDisk(t *testing.T) {
 	}
 }
 
-func TestTheIndexWorksWithAndWithoutADisk(t *testing.T) {
-	for dir, moved := range map[string]int{t.TempDir(): 1, filepath.Join(t.TempDir(), "none"): 0} {
-		x, key, got := newIndex(dir), []byte("key"), ""
-		err := errors.Join(x.PutRecord(key, []byte("record")), x.Commit(), x.db.Flush())
-		_, unread := x.Records(0, key, key, func(_, record []byte) bool { got = string(record); return true })
-		if err = errors.Join(err, unread, x.Close()); err != nil || got != "record" || len(x.disk.moved) != moved {
-			t.Errorf("%q from %d tables on the disk, want %d: %v", got, len(x.disk.moved), moved, err)
+// Pages from before and after Pack lie in one file. Freeing some must leave their neighbours, with
+// which they share blocks.
+func TestPackedPagesComeBackAndTakeLittleSpace(t *testing.T) {
+	p := Beside(Place{Output: t.TempDir()})
+	defer p.Close()
+	const plain, pages = 10, 1000
+	pair := func(n uint64) (key, page []byte) {
+		page = make([]byte, tree.ValueMax-int(n%7/6))
+		random := 100
+		if n%100 == 50 {
+			random = len(page)
 		}
+		copy(page, value(n, random))
+		return tree.Key{Hi: n / 100, Lo: n}.Append(nil), page
+	}
+	for n := range uint64(pages) {
+		if n == plain {
+			kit.Must(t, p.Pack())
+		}
+		kit.Must(t, p.Put(pair(n)))
+	}
+	kit.Must(t, p.flush())
+	given, kept := p.Packed()
+	if p.temp.end > pages*tree.ValueMax/10 || kept > uint64(p.temp.end) || given < (pages-plain)*(tree.ValueMax-1) {
+		t.Errorf("the file has %d bytes; %d were counted for %d", p.temp.end, kept, given)
+	}
+	last, _ := pair(pages)
+	for n := uint64(0); n < pages; {
+		from, _ := pair(n)
+		before := n
+		_, err := p.Pairs(0, from, last, func(gotKey, got []byte) bool {
+			key, want := pair(n)
+			if !bytes.Equal(gotKey, key) || !bytes.Equal(got, want) {
+				t.Fatalf("page %d differs", n)
+			}
+			n++
+			return true
+		})
+		if err != nil || n == before {
+			t.Fatalf("page %d is missing: %v", n, err)
+		}
+		to, _ := pair(n - 1)
+		kit.Must(t, p.free(from, to))
 	}
 }

@@ -10,8 +10,8 @@ type Stopped struct {
 	store *store.Store
 }
 
-// Over returns the pairs of a store, with a temporary index in a directory.
-func Over(s *store.Store, dir string) Stopped { return Stopped{newIndex(dir), s} }
+// Over returns the pairs of a store, with a temporary index.
+func Over(s *store.Store, place Place) Stopped { return Stopped{newIndex(place), s} }
 
 // Pairs implements fsstate.PageStore.
 func (s Stopped) Pairs(_ uint64, from, to []byte, yield func(key, value []byte) bool) (uint64, error) {

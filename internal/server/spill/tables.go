@@ -1,22 +1,52 @@
 package spill
 
 import (
+	"fmt"
 	"io"
 	"path"
+	"strings"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // tables is a file system in memory that moves each finished table of a database to a temporary
-// file. A table for which that has no space stays in memory: Pebble would retry a failed write for
+// file. A table for which no file has space stays in memory: Pebble would retry a failed write for
 // ever, and a check must work on a machine whose disks are all full.
 type tables struct {
 	vfs.FS
-	temp temp
+	files []*temp // the best one first
 
 	mu    sync.Mutex
-	moved map[string]extent
+	moved map[string]piece
+	warn  func(reason string) // nil once it was called
+}
+
+// piece is the place of a table.
+type piece struct {
+	file *temp
+	extent
+}
+
+// move writes a table to the first file that has space for it.
+func (t *tables) move(name string, table []byte) (moved bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var reasons []string
+	for _, file := range t.files {
+		at, err := file.append(table)
+		if err == nil {
+			t.moved[name] = piece{file, extent{at, int64(len(table))}}
+			return true
+		}
+		reasons = append(reasons, err.reason())
+	}
+	if t.warn != nil {
+		t.warn(fmt.Sprintf("WARNING: the temporary index stays in memory, where it takes about 2 %% of the size of the files, because no disk has space for it (%s); "+
+			"to avoid that, name another directory in the environment variable TMPDIR", strings.Join(reasons, "; ")))
+		t.warn = nil
+	}
+	return false
 }
 
 // Create implements vfs.FS.
@@ -34,7 +64,7 @@ func (t *tables) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e, ok := t.moved[name]; ok && err == nil {
-		return movedTable{f, io.NewSectionReader(&t.temp, e.at, e.size)}, nil
+		return movedTable{f, io.NewSectionReader(e.file, e.at, e.size)}, nil
 	}
 	return f, err
 }
@@ -44,7 +74,7 @@ func (t *tables) Remove(name string) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if e, ok := t.moved[name]; ok {
-		t.temp.free(e)
+		e.file.free(extent{e.at, wholePages(e.size)})
 		delete(t.moved, name)
 	}
 	return t.FS.Remove(name)
@@ -65,15 +95,11 @@ func (n *newTable) Write(b []byte) (int, error) {
 
 func (n *newTable) Close() error {
 	defer n.File.Close()
-	at, err := n.in.temp.append(n.bytes)
-	if err != nil {
-		_, err = n.File.Write(n.bytes)
-		return err
+	if n.in.move(n.name, n.bytes) {
+		return nil
 	}
-	n.in.mu.Lock()
-	defer n.in.mu.Unlock()
-	n.in.moved[n.name] = extent{at, int64(len(n.bytes))}
-	return nil
+	_, err := n.File.Write(n.bytes)
+	return err
 }
 
 // movedTable is a table in the temporary file.

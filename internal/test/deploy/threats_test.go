@@ -48,6 +48,20 @@ func TestEveryGuardHasATest(t *testing.T) {
 	}
 }
 
+func TestTheTestsOfMemoryAndTemporarySpaceExist(t *testing.T) {
+	_, table, _ := strings.Cut(kit.Read(t, repoDir+"TESTING.md"), "\n## Memory and temporary space")
+	table, _, _ = strings.Cut(table, "\n## ")
+	named := regexp.MustCompile("`([a-z0-9/]+)\\.(Test\\w+)`").FindAllStringSubmatch(table, -1)
+	if len(named) == 0 {
+		t.Fatal("TESTING.md names none")
+	}
+	for _, test := range named {
+		if !strings.Contains(textOfTests(t, filepath.Join(repoDir, test[1])), "\nfunc "+test[2]+"(") {
+			t.Errorf("%s has no test %s", test[1], test[2])
+		}
+	}
+}
+
 func textOfTests(t *testing.T, dir string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
