@@ -76,7 +76,7 @@ func missingGenesis(path string) *store.DamageError {
 
 // begin restores the cluster's initial state from the genesis file and stores it as a checkpoint.
 func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, err error) {
-	f, err := os.Open(path)
+	f, err := st.openGenesis()
 	if err != nil {
 		return rec, nil, fmt.Errorf("opening the first state of the cluster: %w", err)
 	}
@@ -99,6 +99,11 @@ func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, 
 	}
 	if err != nil {
 		return rec, nil, fmt.Errorf("reading the first state of the cluster from %s: %w; copy it once more from where bfsd backup restore wrote it", path, err)
+	}
+	if st.store != nil { // the file may be gone after this start
+		if err := st.store.SyncCheckpoint(); err != nil {
+			return rec, nil, err
+		}
 	}
 	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(st.service)}
 	return rec, &pinnedState{At: at, Proof: proof, State: s}, nil

@@ -36,7 +36,7 @@ type backupRestoreCmd struct {
 func (backupRestoreCmd) Help() string {
 	return `Checks a backup as bfsd backup verify does. Then it makes a new cluster with new keys, as bfsd init does, whose replicas start with the files of the backup. It needs --dir and --hosts. To bring files back in a running cluster, use bfsd snapshot restore instead.
 
-Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd deploy copies that file to the replicas' machines; by hand, put it beside cluster.toml. On one machine, bfsd up --dir DIR runs the cluster.
+Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd deploy copies that file to the replicas' data disks, where they free it as they load it; by hand, put it beside cluster.toml. On one machine, bfsd up --dir DIR runs the cluster.
 
 The export policy of the old cluster stays in force, for front ends with the same names. The command names each export that loses one. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
 
@@ -85,7 +85,7 @@ func (c backupRestoreCmd) Run(p *process) error {
 		fmt.Fprintf(p.stdout, "  %s\n", terminal.Visible(note))
 	}
 	if !onlyHere(cluster) {
-		fmt.Fprintf(p.stdout, "  copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
+		fmt.Fprintf(p.stdout, "  without bfsd deploy, copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
 	}
 	offerDeploy(p, cluster, "\nNext, start the replicas as services (on the old cluster's machines, add --restore)", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
 	return nil

@@ -27,7 +27,7 @@ type deployCmd struct {
 	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
 	Force         bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
 	Overwrite     bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
-	Timeout       time.Duration `default:"5m" help:"How long one member may take to start and catch up, and this machine's files to respond (${default})."`
+	Timeout       time.Duration `default:"5m" help:"How long a member that starts or catches up may make no progress, and this machine's files may take to respond (${default})."`
 }
 
 func (deployCmd) Help() string {

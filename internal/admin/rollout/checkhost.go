@@ -73,6 +73,7 @@ func (d *deployment) checkProgram(m *member) {
 			next = m.program.release
 		}
 	}
+	m.release = next
 	switch err := d.checkLevel(m, next); {
 	case err != nil:
 		d.objectTo(m, "%v", err)
@@ -155,8 +156,7 @@ func (d *deployment) checkKey(m *member) {
 		}
 		d.objectTo(m, "its key is neither in this directory nor in the host's /etc/bfsd/%s: check the host's name. If the key is lost: %s", m.installedAs(), replace)
 	}
-	answers := int(m.id) < len(d.report.Replicas) && d.report.Replicas[m.id].Up
-	inUse := (m.votes() && answers) || (m.role == roleGateway && !installed && connected(d.report, m))
+	inUse := (m.votes() && d.answers(m)) || (m.role == roleGateway && !installed && connected(d.report, m))
 	if inUse && !m.runs() {
 		d.objectTo(m, "it runs already, but not as this host's service: check the host's name, or stop that process")
 	}
@@ -208,23 +208,21 @@ const (
 )
 
 func (d *deployment) checkSpace(m *member) {
-	var program, genesis, store uint64
+	var program uint64
 	if d.sendsProgram(m) {
 		program = uint64(len(m.program.data))
 	}
-	if d.needsGenesis(m) {
-		genesis = d.genesis
-		if genesis == 0 {
-			d.objectTo(m, "it needs the restored files, but %s is missing: repeat bfsd backup restore, or first start the other replicas", d.genesisPath())
-		}
+	if d.needsGenesis(m) && d.genesis == 0 {
+		d.objectTo(m, "it needs the restored files, but %s is missing: repeat bfsd backup restore, or first start the other replicas", d.genesisPath())
 	}
 	if m.host.has("read-only") {
 		d.objectTo(m, "its /etc/bfsd is read-only: repair that disk")
 	}
+	store := d.genesisSpace(m)
 	if m.role != roleGateway && d.file.Durability != config.Memory {
-		store = storeSpare + genesis
+		store += storeSpare
 	}
-	needs := []uint64{program + genesis, program, genesis, store}
+	needs := []uint64{program, program, 0, store}
 	byDevice := map[uint64]uint64{}
 	for i, path := range []string{"/root", "/usr/local/bin", "/etc/bfsd", m.dataDir()} {
 		var device, blockSize, blocks, inodes, freeInodes uint64
@@ -234,7 +232,7 @@ func (d *deployment) checkSpace(m *member) {
 		}
 		byDevice[device] += needs[i] + fileSpare
 		if blocks*blockSize < byDevice[device] {
-			d.objectTo(m, "the disk of %s has %s left, and needs %s: free some space", path, terminal.Size(blocks*blockSize), terminal.Size(byDevice[device]))
+			d.objectTo(m, "the disk of %s has %s left, and needs %s: free some space%s", path, terminal.Size(blocks*blockSize), terminal.Size(byDevice[device]), d.oldStoreAdvice(m, path))
 			return
 		}
 		if inodes > 0 && freeInodes < inodesSpare {
@@ -242,4 +240,14 @@ func (d *deployment) checkSpace(m *member) {
 			return
 		}
 	}
+}
+
+// oldStoreAdvice explains a full data disk during a restore. The command deletes no old store: it may
+// have the only copy of the changes since the backup.
+func (d *deployment) oldStoreAdvice(m *member, path string) string {
+	hasOld := m.host.has("old-store") || (m.host.has("store") && d.foreignCluster(m) != "")
+	if path != m.dataDir() || !hasOld || !d.needsGenesis(m) {
+		return ""
+	}
+	return ". An old store stays on that disk until you move or delete it: see docs/deploy.md#restored-files"
 }

@@ -377,7 +377,7 @@ func (w *model) checkEnd(err error, served bool) {
 			w.failf("rule 2: %s is sound, and stays down", m.name)
 		}
 		wanted := h.process != nil && h.process.file == w.dir.file && h.process.program == w.programs[0] && h.process.key == w.keys[m.name]
-		if err == nil && (!wanted || h.genesis) {
+		if err == nil && (!wanted || h.genesis || h.ownGenesis != "") {
 			w.failf("rule 3: %s is not as the directory wants it", m.name)
 		}
 	}

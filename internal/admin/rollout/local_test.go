@@ -1,9 +1,7 @@
 package rollout
 
 import (
-	"archive/tar"
 	"errors"
-	"io"
 	"os"
 	"strings"
 	"testing"
@@ -34,7 +32,7 @@ func TestTheTimeoutEndsARunWhoseDirectoryHangs(t *testing.T) {
 func TestTheTimeoutEndsTheCopyOfAHungFile(t *testing.T) {
 	d := &machines{deployment: &deployment{Options: Options{Timeout: 50 * time.Millisecond}, dir: t.TempDir()}, ctx: t.Context()}
 	hungFile(t, d.genesisPath())
-	if err := d.addFile(tar.NewWriter(io.Discard), d.genesisPath()); !errors.As(err, new(localError)) {
+	if err := d.sendGenesis(new(member), 0); !errors.As(err, new(localError)) {
 		t.Errorf("a hung file: %v", err)
 	}
 }

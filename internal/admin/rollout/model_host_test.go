@@ -29,7 +29,6 @@ type modelFiles struct {
 	file    *modelFile
 	program *program
 	key     *modelKey
-	genesis bool
 }
 
 type hostFault string
@@ -48,6 +47,8 @@ const (
 type modelHost struct {
 	modelFiles
 	stage, process *modelFiles
+	genesis        bool   // beside cluster.toml
+	ownGenesis     string // the name of the whole file in the data directory, or ""
 	keysAside      []*modelKey
 	stamp          string
 	enabled, store bool
@@ -80,6 +81,8 @@ func (h *modelHost) look(m *member) facts {
 	tell("enabled", h.enabled)
 	tell("store", h.store)
 	tell("genesis", h.genesis)
+	tell("own-genesis", h.ownGenesis != "")
+	tell(h.ownGenesis, h.ownGenesis != "")
 	tell("read-only", h.fault == readOnly)
 	tell("mounted", m.role == roleGateway && h.enabled)
 	tell("mirrored", m.role == roleMirror && h.process != nil)
@@ -157,6 +160,7 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 	case name == "set_aside":
 		h.process = nil
 		h.store = false
+		h.genesis = false
 		h.enabled = h.enabled && m.role == roleGateway
 		h.keysAside = append(h.keysAside, h.key)
 	case name == "start":
@@ -166,8 +170,16 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 			h.stamp = ""
 			return "", errors.New("it would begin empty")
 		}
+	case name == "expect_genesis":
+		h.genesis = h.genesis && h.ownGenesis == "" // else it is a link
+		h.ownGenesis = ""
+	case name == "accept_genesis":
+		h.ownGenesis = args[0]
+	case name == "link_genesis":
+		h.genesis = true
 	case name == "drop_genesis":
 		h.genesis = false
+		h.ownGenesis = ""
 	default:
 		panic("the model has no step " + name)
 	}
@@ -175,7 +187,7 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 }
 
 func (h *modelHost) install(m *member, stamp string) {
-	h.modelFiles = modelFiles{h.stage.file, cmp.Or(h.stage.program, h.program), cmp.Or(h.stage.key, h.key), h.genesis || h.stage.genesis}
+	h.modelFiles = modelFiles{h.stage.file, cmp.Or(h.stage.program, h.program), cmp.Or(h.stage.key, h.key)}
 	h.stage = nil
 	h.editedUnit = false
 	h.stamp = stamp

@@ -37,6 +37,7 @@ esac`,
 	"install":    `if [ "$1" = -d ]; then mkdir -p "$4"; else cp -p "$8" "$9"; fi`,
 	"date":       `exec /bin/date "$(echo "$1" | sed s/%3N/%N/)"`, // as that of uutils
 	"journalctl": `[ "$1" != _PID=1 ] || echo 'a checkpoint, signed by all'`,
+	"setpriv":    `shift 3; exec "$@"`,
 	"id":         "echo 0",
 	"chown":      "",
 	"sync":       "",
@@ -56,6 +57,13 @@ func (w twinWorld) send(m *member) error {
 		kit.Must(w.t, w.scripts().send(m))
 	}
 	return w.model.send(m)
+}
+
+func (w twinWorld) sendGenesis(m *member, from uint64) error {
+	if m.name == w.member {
+		kit.Must(w.t, w.scripts().sendGenesis(m, from))
+	}
+	return w.model.sendGenesis(m, from)
 }
 
 func (w twinWorld) step(m *member, name string, args ...string) (string, error) {

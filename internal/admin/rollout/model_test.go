@@ -236,13 +236,17 @@ func (w *model) look(m *member) error {
 
 func (w *model) send(m *member) error {
 	return w.call("send", m.name, func() error {
-		stage := &modelFiles{file: w.dir.file, key: w.dir.keys[m.name], genesis: w.run.needsGenesis(m)}
+		stage := &modelFiles{file: w.dir.file, key: w.dir.keys[m.name]}
 		if w.run.sendsProgram(m) {
 			stage.program = m.program
 		}
 		w.hosts[m.name].stage = stage
 		return nil
 	})
+}
+
+func (w *model) sendGenesis(m *member, _ uint64) error {
+	return w.call("send-genesis", m.name, func() error { return nil })
 }
 
 func (w *model) step(m *member, name string, args ...string) (said string, err error) {

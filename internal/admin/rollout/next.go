@@ -17,6 +17,8 @@ const (
 	askAboutNFS  action = "asking whether NFS mounts are of this cluster"
 	copyFiles    action = "copying"
 	checkRelease action = "asking the program for its release"
+	discardLoad  action = "discarding its interrupted load"
+	copyRestored action = "copying the restored files"
 	setAside     action = "setting the old cluster aside"
 	stop         action = "stopping"
 	install      action = "installing"
@@ -47,7 +49,7 @@ func (d *deployment) next() step {
 	if question := d.nfsQuestion(voters); question != "" {
 		return step{action: askAboutNFS, text: question}
 	}
-	if copying := awaiting(sound, copyFiles, checkRelease); len(copying) > 0 {
+	if copying := awaiting(sound, copyFiles, checkRelease, discardLoad, copyRestored); len(copying) > 0 {
 		return d.advance(copying[0])
 	}
 	// After a failure, replicas stop only to complete a change that has begun, and that can succeed.

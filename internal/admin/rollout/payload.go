@@ -7,13 +7,11 @@ import (
 	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 
 	"bfsd/deploy"
-	"bfsd/replica/config"
 )
 
 var embedded = sync.OnceValue(func() map[string][]byte {
@@ -60,6 +58,7 @@ func (d *deployment) differences(m *member) (found []string) {
 		note(m.host.get(name) != digest(m.secrets[name]), name)
 	}
 	note(m.role == roleGateway && !m.host.has("mounted"), "mount")
+	note(d.loadWasInterrupted(m), "restored files")
 	starts := m.runs() && m.host.has("enabled")
 	note(found == nil && (!starts || m.host.get("stamp") != d.stamp(m)), "service")
 	return found
@@ -67,36 +66,30 @@ func (d *deployment) differences(m *member) (found []string) {
 
 func (d *deployment) differs(m *member) bool { return d.differences(m) != nil }
 
-func (d *deployment) genesisPath() string { return filepath.Join(d.dir, "genesis") }
-
-// needsGenesis reports whether a replica must begin with the files of an imported backup.
-func (d *deployment) needsGenesis(m *member) bool {
-	if d.file.Genesis == nil || !m.votes() || d.file.Epoch.Number > 0 {
-		return false
-	}
-	if d.foreignCluster(m) != "" {
-		return true
-	}
-	canFetch := d.report.Verdict.Serves() && d.file.Durability != config.Memory
-	return !m.host.has("store") && !m.host.has("genesis") && !canFetch
-}
-
 // unpack leaves nothing behind if the archive, whose last file is "whole", does not arrive whole.
 const unpack = `umask 077; rm -rf "$1" && mkdir -p "$1" && tar -xmf - -C "$1" && test -e "$1/whole" || { rm -rf "$1"; exit 1; }`
 
 // send copies a member's files to its host, where they wait for the step start.
 func (d *machines) send(m *member) error {
-	archive, writer := io.Pipe()
-	packed := make(chan error, 1)
+	pack := func(w io.Writer) error { return d.pack(m, tar.NewWriter(w)) }
+	return d.stream(m, pack, "sh", "-c", unpack, "sh", "/root/.bfsd-deploy/"+m.installedAs())
+}
+
+// stream runs a command on a member's host, and feeds it what write produces. A failure of this
+// machine's files outranks the host's, which it has caused.
+func (d *machines) stream(m *member, write func(io.Writer) error, command ...string) error {
+	input, writer := io.Pipe()
+	written := make(chan error, 1)
 	go func() {
-		err := d.pack(m, tar.NewWriter(writer))
-		packed <- err
+		err := write(writer)
+		written <- err
 		writer.CloseWithError(err)
 	}()
-	_, err := ssh(d.ctx, m.login, d.Timeout+stepSlack, archive, "sh", "-c", unpack, "sh", "/root/.bfsd-deploy/"+m.installedAs())
-	archive.Close()
-	if packErr := <-packed; errors.As(packErr, new(localError)) {
-		return packErr
+	_, err := ssh(d.ctx, m.login, d.Timeout+stepSlack, input, command...)
+	input.Close()
+	writeErr := <-written
+	if errors.As(writeErr, new(localError)) {
+		return writeErr
 	}
 	return err
 }
@@ -124,32 +117,10 @@ func (d *machines) pack(m *member, w *tar.Writer) error {
 			return err
 		}
 	}
-	if d.needsGenesis(m) {
-		if err := d.addFile(w, d.genesisPath()); err != nil {
-			return err
-		}
-	}
 	if err := add(w, "whole", 0, bytes.NewReader(nil)); err != nil {
 		return err
 	}
 	return w.Close()
-}
-
-func (d *machines) addFile(w *tar.Writer, path string) error {
-	var f *os.File
-	var info fs.FileInfo
-	err := AccessFiles(d.ctx, path, d.Timeout, func() (err error) {
-		if info, err = os.Stat(path); err != nil {
-			return err
-		}
-		f, err = os.Open(path)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return add(w, info.Name(), info.Size(), localFile{d, f})
 }
 
 func add(w *tar.Writer, name string, size int64, content io.Reader) error {

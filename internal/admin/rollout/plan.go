@@ -22,6 +22,12 @@ func (d *deployment) plan(m *member) []action {
 	if d.sendsProgram(m) && m.program.release == nil {
 		todo = append(todo, checkRelease)
 	}
+	if d.loadWasInterrupted(m) {
+		todo = append(todo, discardLoad)
+	}
+	if d.needsGenesis(m) {
+		todo = append(todo, copyRestored)
+	}
 	if d.foreignCluster(m) != "" {
 		todo = append(todo, setAside)
 	} else if d.Pause && d.runsWithOtherSettings(m) {

@@ -89,6 +89,7 @@ type world interface {
 	survey() doctor.Report
 	look(m *member) error
 	send(m *member) error
+	sendGenesis(m *member, from uint64) error
 	step(m *member, name string, args ...string) (string, error)
 	dropSecrets(m *member) error
 	writeNotes(data []byte) error

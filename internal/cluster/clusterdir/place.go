@@ -225,7 +225,7 @@ func hasStore(dir string) bool {
 	}
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		retired := strings.HasPrefix(e.Name(), "store.old-") // bfsd set-aside cannot rename a mount point
-		return !retired && e.Name() != "lost+found"
+		return !retired && e.Name() != "lost+found" && !strings.HasPrefix(e.Name(), genesisPrefix)
 	})
 }
 
