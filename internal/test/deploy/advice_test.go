@@ -237,6 +237,10 @@ func backupAdvice(o *obedient) {
 func limitAdvice(o *obedient) {
 	o.do(`(bfsd export-policy show | grep ^version; printf '[[export]]\npath = "/"\n') > open.toml; bfsd export-policy set open.toml`)
 	o.await("bfsd doctor | grep 'export-policy close'").command("bfsd export-policy close").obey()
+	o.do(`bfsd export-policy show > loose.toml; printf '[[export]]\npath = "/"\nmachines = ["10.50.0.0/24"]\n' >> loose.toml; bfsd export-policy set loose.toml`)
+	o.await("bfsd doctor | grep 'export-policy restrict'").command("bfsd export-policy restrict --front-end").obey()
+	o.await("! bfsd doctor | grep 'export-policy restrict'")
+	o.do("bfsd export-policy close")
 	examples := o.help("export-policy")
 	examples.command("bfsd export-policy show").and("> policy.toml").obey()
 	o.do(`printf '[[export]]\npath = "/home"\nfront_ends = ["gateway"]\n' >> policy.toml`)

@@ -187,7 +187,7 @@ func (c *administered) keepKey(name string) (refused func()) {
 	return func() {
 		cmd := c.Command(c.T.Context(), "snapshot", "list", "--config", filepath.Join(dir, "cluster.toml"), "--key", filepath.Join(dir, "key"))
 		out, err := harness.CombinedOutput(c.T, cmd)
-		if cmd.ProcessState.ExitCode() != exit.Failure || !strings.Contains(string(out), refusal.ErrKeyRefused.Error()) {
+		if cmd.ProcessState.ExitCode() != exit.Failure || !strings.Contains(out, refusal.ErrKeyRefused.Error()) {
 			c.T.Errorf("with the old key of %s: %v, want a refusal:\n%s", name, err, out)
 		}
 	}
