@@ -96,8 +96,9 @@ func (h *largeRequest) renew() {
 }
 
 // stale reports whether the latency must be measured again, using this request. That leaves the path empty for a moment.
+// A latency above tooLong is stale at once: one request fills so thin a link, and two would take twice as long.
 func (b *bulk) stale(h *largeRequest, now time.Time) bool {
-	return now.Sub(b.measured) > tooLong || h.size > 2*b.probeSize
+	return now.Sub(b.measured) > tooLong || b.shortest > tooLong || h.size > 2*b.probeSize
 }
 
 func (b *bulk) allows(h *largeRequest, now time.Time) bool {

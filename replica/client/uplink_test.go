@@ -335,3 +335,29 @@ func TestASlowReaderIsNoThinUplink(t *testing.T) {
 		time.Sleep(time.Hour) // what is on its way arrives
 	})
 }
+
+// Linux sends the WRITEs of a file together. Two that share the manual's slowest uplink would each take
+// as long as one on a link that is too slow.
+func TestLargeRequestsTakeTurnsOnAThinUplink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		g.relays = true
+		u := &slowUplink{g: g, rate: 300 * 125}
+		c := g.connect(func(cfg *Config) {
+			cfg.Send, cfg.Queue = u.send, u.queue
+			cfg.Pad = func(to wire.Principal) { u.send(to, make([]byte, paddingBytes)) }
+			cfg.Carries = func(wire.Principal) bool { return true }
+		})
+		var all sync.WaitGroup
+		for range 3 {
+			all.Go(func() { invokeMiB(t, c) })
+		}
+		time.Sleep(time.Duration(mib/u.rate) * time.Second * 3 / 2) // half of the second has left
+		if sent := u.sent() / mib; sent != 2 {
+			t.Errorf("%d requests were sent, want the first and the second", sent)
+		}
+		all.Wait()
+		c.Close()
+		time.Sleep(time.Hour) // what is on its way arrives
+	})
+}
