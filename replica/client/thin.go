@@ -89,6 +89,6 @@ func (a *call) nextLook(usual time.Duration) time.Duration {
 
 func (a *call) logThinLink() {
 	a.waited = true
-	a.client.cfg.Log.Warn("this host's network link to the replicas is too slow: a request is still leaving; a smaller wsize of the mount shortens the wait",
+	a.client.cfg.Log.Warn("this host's network link to the replicas is too slow: a request is still leaving; use an uplink of at least 300 kbit/s",
 		"client", a.client.cfg.ID, "bytes", len(a.Op), "waited", a.took(a.queued).Round(time.Second))
 }
