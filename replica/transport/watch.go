@@ -8,7 +8,7 @@ import (
 
 var (
 	errSilent = errors.New("the peer was silent for too long")
-	errStuck  = errors.New("the peer does not read")
+	errStuck  = errors.New("nothing arrives at the peer: the network link is too slow, or the peer does not read")
 )
 
 // watch closes the link if the peer has been silent for DeadAfter, or if queued frames have not moved for that long. It
