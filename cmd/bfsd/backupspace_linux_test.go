@@ -130,3 +130,41 @@ func TestFilesThatCompressNeedLittleTemporarySpace(t *testing.T) {
 	quietly(t, create("--mirror", roomy+"/mirror", "--output", small+"/mirror.tar.zst")...)
 	quietly(t, create("--stopped", "1", "--output", small+"/stopped.tar.gz")...)
 }
+
+func TestSnapshotsNeedTheStatedTemporarySpace(t *testing.T) {
+	tier.Check(t)
+	const mib = spaceFiles >> 20
+	small, once, twice, roomy := smallDisk(t, mib/2), smallDisk(t, mib*5/4), smallDisk(t, mib*9/4), t.TempDir()
+	data := make([]byte, spaceFiles)
+	_, _ = rand.NewChaCha8([32]byte{1}).Read(data)
+	s, dir := harness.Local(t), t.TempDir()
+	harness.InitFrequent(t, dir)
+	_, addr := harness.StartUp(s, dir)
+	root, c := harness.MountLibrary(t, addr)
+	conf := filepath.Join(dir, "cluster.toml")
+	_, err := c.WriteFile(t.Context(), root, "file", data, 0o644)
+	kit.Must(t, err)
+	quietly(t, "snapshot", "create", "noon", "--config", conf)
+	_, err = c.Remove(t.Context(), root, "file")
+	kit.Must(t, err)
+	quietly(t, "mirror", "--config", conf, "--dir", roomy+"/mirror")
+	quietly(t, "backup", "create", "--config", conf, "--mirror", roomy+"/mirror", "--output", roomy+"/a.tar.zst")
+
+	create := []string{"backup", "create", "--config", conf, "--snapshot", "noon", "--output", "-"}
+	for _, tt := range []struct {
+		args         []string
+		says, enough string
+	}{
+		{create, "copies only the snapshot's files", twice},
+		{append(create, "--mirror", roomy+"/mirror"), "TMPDIR", once},
+		{[]string{"backup", "verify", roomy + "/a.tar.zst"}, "TMPDIR", once},
+	} {
+		t.Setenv("TMPDIR", small)
+		code, out, errs := cliRun(t, tt.args...)
+		if code != exit.Failure || out != "" || !strings.Contains(errs, tt.says) {
+			t.Errorf("%v: exit code %d, %d bytes, and no %q in: %s", tt.args, code, len(out), tt.says, errs)
+		}
+		t.Setenv("TMPDIR", tt.enough)
+		quietly(t, tt.args...)
+	}
+}
