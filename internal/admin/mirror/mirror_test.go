@@ -119,6 +119,25 @@ func TestAnAgedMirrorStaysSmallAndWritesLittle(t *testing.T) {
 	kit.Must(t, s.read(s.source.Root()))
 }
 
+func TestFreeingOldStatesTakesAnEighthOfTheSizeAnd16MiB(t *testing.T) {
+	tier.Slow(t)
+	const pages = 96 * mebibyte
+	s := newSite(t, pages)
+	for page := uint64(0); page < pages; page += 2 { // all that stays is worth moving
+		s.source.Delete(tree.Key{Lo: page})
+	}
+	s.write(1)
+	m := s.restored()
+	defer m.Close()
+	kit.Must(t, m.Commit(s.state()))
+	fetched, size := m.Written(), m.head.Draft.Size
+	kit.Must(t, m.Compact(t.Context()))
+	moved, stated := m.Written()-fetched, size/8+16<<20
+	if moved < stated || moved > stated+size/100 { // the inner nodes above move, too
+		t.Errorf("freeing space beside %d bytes writes %d, not about %d", size, moved, stated)
+	}
+}
+
 func TestRemovedFilesFreeTheirSpaceWhenNobodyReadsThem(t *testing.T) {
 	tier.Slow(t)
 	s := newSite(t, 20*mebibyte)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -86,5 +87,27 @@ func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
 	}
 	if s.fs.Try(func() { s.at("/cold/100") }) {
 		t.Error("files have not left memory either, so the test shows nothing")
+	}
+}
+
+func liveHeap() int {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // empties the pools
+	runtime.ReadMemStats(&stats)
+	return int(stats.HeapAlloc)
+}
+
+func TestAFullLogTakesAboutItsSizeInMemory(t *testing.T) {
+	tier.Slow(t)
+	const size = 2 << 20
+	s := newSite(t, true)
+	s.must(s.setting(true, size, 30))
+	before := liveHeap()
+	s.flood(2 * 3 * size / 2048) // fills it twice
+	held := liveHeap() - before
+	t.Logf("a log of %d bytes holds %d", size, held)
+	if head := s.head(); head.Used != size || held < size*3/4 || held > size*5/4 {
+		t.Errorf("%d bytes of records hold %d bytes of memory", head.Used, held)
 	}
 }
