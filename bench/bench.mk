@@ -154,6 +154,17 @@ bench-quick: ## Test the benchmarks and the report in a few seconds; the figures
 bench-deps: ## Install the other NFS servers that the Andrew benchmark compares with (Debian packages; as root or with sudo)
 	@.ci/bench-deps
 
+CAPACITY ?= --size 1TiB --small 4000000
+# With cgroup v2 the benchmark can limit memory only below a group that it has to itself.
+OWN_CGROUP = $(if $(wildcard /sys/fs/cgroup/cgroup.controllers),$(if $(wildcard /run/systemd/system),systemd-run --quiet --scope -p Delegate=yes))
+
+.PHONY: bench-capacity
+bench-capacity: build ## Measure each operation on a generated cluster of 1 TiB, and on a tenth: 45 minutes and 35 GB in /var/tmp/bfsd-capacity.img, as root
+	@.ci/deps xfsprogs
+	go build -o $(BINDIR) ./bench/capacity
+	bench/capacity/sparse-disk "$(SCRATCH)/bfsd-capacity" $(OWN_CGROUP) \
+		$(BINDIR)capacity --scale --bfsd $(BIN) --dir "$(SCRATCH)/bfsd-capacity" --threads 2 --runs $(RUNS) --out "$(OBS)/capacity" $(CAPACITY)
+
 RECOVERY_MIB ?= 1024
 
 .PHONY: bench-recovery

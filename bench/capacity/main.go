@@ -1,8 +1,8 @@
 // Command capacity measures a cluster whose files are larger than the memory of its replicas: how fast it writes and reads them, how much
 // memory and disk each process takes, and how long small calls take meanwhile. It checks every byte that it reads.
 //
-// Start reading at run. files.go and small.go say what the files contain, cluster.go runs bfsd, and processes.go watches it.
-// life.go and fileset.go have the steps of --life.
+// Start reading at run. files.go says what the files contain, cluster.go runs bfsd, and processes.go watches it.
+// life.go and fileset.go have the steps of --life. Package scale measures generated clusters, for --scale.
 package main
 
 import (
@@ -18,6 +18,8 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/dustin/go-humanize"
 
+	"bfsd/bench/capacity/internal/generate"
+	"bfsd/bench/capacity/internal/scale"
 	"bfsd/bench/internal/launch"
 )
 
@@ -29,14 +31,21 @@ type options struct {
 	Random  int    `help:"How much of each page is random, in percent; disks hold the rest in little room (${default})." default:"100"`
 	Calls   int    `help:"Random reads, and changes of parts of pages (${default})." default:"2000"`
 	Dir     string `help:"A new directory for the cluster; it is removed after a success." required:"" placeholder:"DIR"`
-	Small   int    `help:"Measure so many files of 100 bytes instead of large ones." placeholder:"N"`
+	Small   int    `help:"The number of small files, for --life and --scale." placeholder:"N"`
 	Cold    bool   `help:"Measure only a read of all files after a restart, when neither the replicas nor the kernel have them in memory."`
 	Backup  bool   `help:"Also export the files, import them into a new cluster, and read all of them there."`
 	Life    bool   `help:"Write --size in files of 4 MiB and --small files of 3,000 bytes, replace a disk, and read, mirror and remove the files. Prints the processor time of each step."`
 	Addr    string `help:"Where the gateway listens (${default})." default:"127.0.0.1:12049"`
+
+	Scale    bool     `help:"Generate a cluster with --size and --small files, and one with a tenth of that, and measure each operation on both. Replicas get the advised memory. It needs root, and --dir on bench/capacity/sparse-disk, where the generated clusters stay for the next run."`
+	CopySize string   `help:"With --scale: the size for operations that touch every byte (${default}). The real disk must hold it twice." default:"4GiB"`
+	Only     []string `help:"With --scale: measure only these operations." placeholder:"NAME"`
+	Runs     int      `help:"With --scale: runs of the Andrew benchmark (${default})." default:"5"`
+	Out      string   `help:"With --scale: the directory for the observations (${default})." default:"observations/capacity" placeholder:"DIR"`
 }
 
 func main() {
+	scale.Agent()
 	var o options
 	kong.Parse(&o, kong.Name("capacity"), kong.Description("Measures a cluster with more files than memory."))
 	launch.Main("capacity", func(ctx context.Context) error { return o.run(ctx, os.Stdout) })
@@ -53,6 +62,12 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	memory, err2 := humanize.ParseBytes(o.Memory)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
+	}
+	if o.Scale {
+		return o.runScale(ctx, size, out)
+	}
+	if o.Small > 0 && !o.Life {
+		return errors.New("--small needs --life or --scale")
 	}
 	if o.Life && (o.Small <= 0 || o.Cold || o.Backup) {
 		return errors.New("--life needs --small N, and takes neither --cold nor --backup")
@@ -117,8 +132,6 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	if o.Life {
 		steps = o.lifeSteps(c, size)
-	} else if o.Small > 0 {
-		steps = o.smallSteps(c)
 	}
 	w := &watch{out: out, dir: o.Dir, store: filepath.Join(c.Dir, "replica-0", "store"), limit: float64(memory)}
 	for _, s := range steps {
@@ -127,6 +140,25 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		}
 	}
 	return nil
+}
+
+func (o options) runScale(ctx context.Context, size uint64, out io.Writer) error {
+	copySize, err := humanize.ParseBytes(o.CopySize)
+	if err != nil {
+		return err
+	}
+	if o.Small <= 0 || size == 0 || o.Life || o.Cold || o.Backup {
+		return errors.New("--scale needs a --size and --small N, and takes none of --life, --cold and --backup")
+	}
+	bfsd, err1 := filepath.Abs(o.Bfsd)
+	dir, err2 := filepath.Abs(o.Dir)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	return scale.Run(ctx, scale.Options{
+		Bfsd: bfsd, Dir: dir, Out: o.Out, Shape: generate.Shape{Bytes: size, Files: o.Small}, CopySize: copySize,
+		Only: o.Only, Calls: o.Calls, Runs: o.Runs, Threads: o.Threads,
+	}, out)
 }
 
 func rate(bytes float64, do func() error) (string, error) {

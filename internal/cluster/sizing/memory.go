@@ -65,6 +65,9 @@ func memoryLeast(size uint64, replicas int, d config.Durability) uint64 {
 	return min(MemoryNeeded(size, replicas), uint64(replicas)*reading.of(size))
 }
 
+// ReplicaMemory is the advised memory of a replica that has a machine of its own.
+func ReplicaMemory(size uint64, d config.Durability) uint64 { return memoryLeast(size, 1, d) }
+
 // NeedsOf says what replicas on one machine need for a full file system.
 func NeedsOf(cluster *config.Cluster, size uint64, replicas int) string {
 	says := terminal.Size(memoryLeast(size, replicas, cluster.Durability)) + " of memory"
