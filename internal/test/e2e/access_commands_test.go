@@ -42,6 +42,14 @@ const needsCertificate = "with TLS, it also needs its certificate"
 var accessCommands = []accessCommand{
 	{name: "init", says: []string{"hub " + needsCertificate, "replica-2 " + needsCertificate}, do: (*administered).replaceByInit},
 	{
+		// The new entry opens /secret at the hub, unless the command takes the hub out of it.
+		name: "export-policy restrict", says: []string{"for /secret, serves only replica-0"}, again: restrictLastEntry,
+		do: func(c *administered) string {
+			editPolicy(`\z`, "\n[[export]]\npath = '/secret'\nfront_ends = ['hub', 'replica-0']\n")(c)
+			return restrictLastEntry(c)
+		},
+	},
+	{
 		name: "export-policy close", do: typed("export-policy close --front-end hub"), says: []string{"is in force"},
 		changes: accessFacts{"anybody /public": "", "lap /public": "", "desk /public": "", "own /public": ""},
 		undo:    editPolicy(`\z`, "\n"+publicExport),
@@ -144,6 +152,11 @@ func editPolicy(pattern, with string) adminStep {
 		policy := regexp.MustCompile(pattern).ReplaceAllString(c.bfsd("export-policy show"), with)
 		return c.bfsd("export-policy set --open", kit.Write(c.T, filepath.Join(c.T.TempDir(), "policy.toml"), policy, 0o644))
 	}
+}
+
+func restrictLastEntry(c *administered) string {
+	entries := strings.Count(c.bfsd("export-policy show"), "[[export]]")
+	return c.bfsd(fmt.Sprintf("export-policy restrict %d --front-end replica-0", entries))
 }
 
 func changeMembers(line string) adminStep {
