@@ -50,6 +50,7 @@ func TestStatusShowsALinkThatIsTooNarrow(t *testing.T) {
 				if err != nil || gets < 0.18 || gets > 0.3 || users < 0.45 || users > 0.55 || !strings.Contains(line, "too narrow") {
 					t.Errorf("want 0.25 and 0.5 MiB/s, and advice:\n%s", &text)
 				}
+				write(10) // the replica looks at its own lag that often
 				if !strings.Contains(s.Replicas[3].Log(), "its network link is too slow") {
 					t.Error("the replica's log does not name its link")
 				}
