@@ -29,6 +29,14 @@ type Observation struct {
 // observe measures an operation, from a quiet cluster to a quiet one.
 func (c *cluster) observe(ctx context.Context, op operation) (Observation, error) {
 	seen := Observation{Operation: op.name, Bytes: c.shape.Bytes, Files: c.shape.Files}
+	if c.user != nil { // the gateway closes a connection that was idle while the other cluster worked
+		c.unmount()
+		user, err := c.mount(ctx)
+		if err != nil {
+			return seen, err
+		}
+		c.user = user
+	}
 	if op.prepare != nil {
 		if err := op.prepare(c, ctx); err != nil {
 			return seen, err
