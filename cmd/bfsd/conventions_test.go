@@ -78,6 +78,7 @@ var conventions = map[string]convention{
 	"machine remove":         {irreversible, "kiosk"},
 	"quota show":             {printsData, ""},
 	"quota set":              {0, "--dir /home --max-files 100"},
+	"quota snapshots":        {printsData, ""},
 	"quota off":              {irreversible, ""},
 	"resize":                 {printsData, "--max-bytes 1GiB"},
 

@@ -50,7 +50,7 @@ func TestAGuessedCommandGetsHarmlessAdvice(t *testing.T) {
 		"up status":     "bfsd status",
 		"up stop":       "Ctrl-C",
 		"resize help":   "unexpected argument help\n",
-		"quota delete":  "its commands are show, set, off",
+		"quota delete":  "its commands are show, set, snapshots, off",
 		"gateway rm pc": "its commands are run, list, add, remove",
 	} {
 		typeIn(t, line, exit.Usage, want)

@@ -244,6 +244,15 @@ groups:
           summary: "directories that have used 90% of their quota or more: {{ $value }}"
           description: "Past a quota users get 'Disk quota exceeded'. bfsd quota show --dir / lists the fullest first, and bfsd quota set --dir raises a limit."
 
+      - alert: BfsdDirectoriesRefused
+        # The highest number that more than f replicas reach, each counted once.
+        expr: min(topk(scalar(bfsd:tolerated{instance=""} or vector(0)) + 1, max by (instance) (bfsd_quota_directories_refused{job="bfsd-replica"} > 0))) and count(count by (instance) (bfsd_quota_directories_refused{job="bfsd-replica"} > 0)) > scalar(bfsd:tolerated{instance=""})
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "directories that cannot grow because of what snapshots hold of them: {{ $value }}"
+          description: "Their users get 'Disk quota exceeded'. bfsd quota show --dir / names them, and bfsd doctor says how to free space."
+
       - alert: BfsdSnapshotOverdue
         # More than f replicas must say so, because one that lags has not executed the newest snapshot yet.
         expr: count(count by (instance) (bfsd_snapshot_overdue_seconds{job="bfsd-replica"} > 600)) > scalar(bfsd:tolerated{instance=""})

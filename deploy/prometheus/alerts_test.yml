@@ -259,6 +259,27 @@ tests:
               summary: "directories that have used 90% of their quota or more: 3"
               description: "Past a quota users get 'Disk quota exceeded'. bfsd quota show --dir / lists the fullest first, and bfsd quota set --dir raises a limit."
 
+  - name: directories are refused, although one replica exaggerates and one lags
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x60'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x60'}
+      - {series: 'bfsd_quota_directories_refused{job="bfsd-replica",instance="a"}', values: '3x60'}
+      - {series: 'bfsd_quota_directories_refused{job="bfsd-replica",instance="b"}', values: '3x60'}
+      - {series: 'bfsd_quota_directories_refused{job="bfsd-replica",instance="c"}', values: '0x60'}
+      - {series: 'bfsd_quota_directories_refused{job="bfsd-replica",instance="d"}', values: '999x60'}
+      - {series: 'bfsd_quota_directories_refused{job="bfsd-replica",instance="d",again="1"}', values: '999x60'}
+    alert_rule_test:
+      - alertname: BfsdDirectoriesRefused
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations:
+              summary: "directories that cannot grow because of what snapshots hold of them: 3"
+              description: "Their users get 'Disk quota exceeded'. bfsd quota show --dir / names them, and bfsd doctor says how to free space."
+
   - name: one replica alone says that directories are nearly full, in two series
     interval: 1m
     input_series:

@@ -20,6 +20,9 @@ type FileUse struct {
 	BytesUsable uint64 `json:"bytes_usable,omitempty"`
 
 	NearlyFullDirs uint64 `json:"nearly_full_dirs,omitempty"` // directories that have used 90 % of a quota or more
+	RefusedDirs    uint64 `json:"refused_dirs,omitempty"`     // that cannot grow because of what snapshots hold of them
+	UnboundedDirs  uint64 `json:"unbounded_dirs,omitempty"`   // whose limits of bytes let one directory take all inodes
+	UnguardedDirs  uint64 `json:"unguarded_dirs,omitempty"`   // whose snapshots count for no quota, because the cluster is older than that rule
 
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom
@@ -110,18 +113,21 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(a.Bytes, b.Bytes) })
 	median := *said[len(said)/2]
 	median.Snapshots, median.Surplus = agreedSnapshots(said, f), agreedSurplus(said, f)
-	median.NearlyFullDirs = agreedNearlyFullDirs(said, f)
+	median.NearlyFullDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.NearlyFullDirs })
+	median.RefusedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.RefusedDirs })
+	median.UnboundedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnboundedDirs })
+	median.UnguardedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnguardedDirs })
 	return &median
 }
 
-// agreedNearlyFullDirs returns the highest number that more than f reports reach. The median by
-// bytes may be a faulty replica's report.
-func agreedNearlyFullDirs(said []*FileUse, f int) uint64 {
+// agreedCount returns the highest number that more than f reports reach. The median by bytes may be
+// a faulty replica's report.
+func agreedCount(said []*FileUse, f int, count func(*FileUse) uint64) uint64 {
 	if len(said) <= f {
 		return 0
 	}
-	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(b.NearlyFullDirs, a.NearlyFullDirs) })
-	return said[f].NearlyFullDirs
+	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(count(b), count(a)) })
+	return count(said[f])
 }
 
 // agreedSurplus returns the surplus in which more than f reports name the same snapshots, with the median of their bytes; nil if there is none.

@@ -5,9 +5,9 @@
 // account names the one above. An inode counts for its whole chain of accounts, so a write walks no
 // path. The invariant is that all sums equal what the labels and chains say, after every operation.
 //
-// The package knows no inodes and no paths. Package inodes decides which labels are right, and
-// corrects them in steps when accounts come or go (inodes/dirquota.go). The sums are never reset for
-// that, so no quota pauses.
+// The package decides which labels are right, and corrects them in steps when accounts come or go.
+// The sums are never reset for that, so no quota pauses. It learns of inodes only through Files, and
+// knows no paths. Package inodes tells it of each change, and checks the limits.
 //
-// Start reading at account.go, then book.go.
+// Start reading at account.go and label.go, then finder.go and follow.go.
 package accounts

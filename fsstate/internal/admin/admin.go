@@ -45,9 +45,20 @@ func (t *Tables) SetDirQuota(a *fsop.SetDirQuota) *fsop.SetDirQuotaResult {
 	var o fsop.DirQuotaOrder
 	refused, s := 0, t.Members.DecodeOrder(fsop.DirQuotaOrderDomain, a.Order, a.Signature, &o)
 	if s == fsop.OK {
+		t.Members.Command.Order = history.DirQuotaChanges(t.Files.View(), &o)
 		refused, s = t.Files.OrderDirQuotas(&o)
 	}
 	return &fsop.SetDirQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion(), Refused: uint32(refused)}
+}
+
+// SetHeld executes fsop.SetHeld.
+func (t *Tables) SetHeld(a *fsop.SetHeld) *fsop.SetHeldResult {
+	var o fsop.HeldOrder
+	s := t.Members.DecodeOrder(fsop.HeldOrderDomain, a.Order, a.Signature, &o)
+	if s == fsop.OK {
+		s = t.Files.OrderHeld(&o)
+	}
+	return &fsop.SetHeldResult{Head: fsop.Head{Status: s}}
 }
 
 // SetSnapshots executes fsop.SetSnapshots.

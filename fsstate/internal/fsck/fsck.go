@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"slices"
 
+	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
@@ -19,7 +20,7 @@ import (
 func Check(v inodes.View, report layout.Report) {
 	c := checker{View: v, report: report, several: map[checkedName]uint32{}, owners: map[tree.Key]layout.Ownership{}, lengths: map[uint64]int{}}
 	if v.State.Accounts.On {
-		c.accounts = v.AuditAccounts(report)
+		c.accounts = v.Accounts().Audit(report)
 	}
 	c.inodes = make([]checked, 0, min(v.State.Inodes, c.Len()))
 	c.ScanBut(tree.Key{Lo: 1}, tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, c.unread, c.pair)
@@ -29,7 +30,7 @@ func Check(v inodes.View, report layout.Report) {
 	c.totals()
 	c.quotas()
 	c.layers()
-	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: layout.VacatedKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
+	report.Stray(v.Reader, tree.Key{Hi: layout.QuotaTag, Lo: layout.HeldRuleKey.Lo + 1}, tree.Key{Hi: layout.RoomTag})
 }
 
 // checker is a Check in progress. It meets the pairs in key order, so an inode's record comes first.
@@ -37,7 +38,7 @@ type checker struct {
 	inodes.View
 	report layout.Report
 
-	accounts *inodes.AccountAudit // nil unless the state has accounts
+	accounts *accounts.Audit // nil unless the state has accounts
 
 	inodes  []checked // by number
 	removed uint64    // how many of them are
@@ -134,7 +135,7 @@ func (c *checker) openInode(ino uint64, b []byte) {
 	c.current = n
 	c.inodes = append(c.inodes, checked{ino: ino, parent: n.Parent, typ: n.Type, nlink: n.Nlink})
 	if c.accounts != nil {
-		c.accounts.Count(&n)
+		c.AuditAccount(c.accounts, &n)
 	}
 	if n.Removed {
 		c.removed++
@@ -377,6 +378,9 @@ func (c *checker) quotas() {
 		})
 	}
 	compare("user", layout.OwnerKey(0), layout.OwnerKey(fsop.EveryUser))
+	if !c.HeldRuleIsStored() {
+		c.report("quotas of directories: the setting for snapshots is lost or invalid")
+	}
 	if c.accounts != nil {
 		c.accounts.Finish()
 	} else {

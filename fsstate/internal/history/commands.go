@@ -72,18 +72,20 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	case *fsop.QuotaOrder:
 		say(o.Off, "quota off")
 		for _, q := range o.Users {
-			say(q.UID == fsop.EveryUser, "quota set --default")
-			say(q.UID != fsop.EveryUser, "quota set --user %d", q.UID)
+			say(q.UID == fsop.EveryUser, "%s", t.describeQuota("--default", q.MaxBytes, q.MaxFiles, "none"))
+			say(q.UID != fsop.EveryUser, "%s", t.describeQuota(fmt.Sprint("--user ", q.UID), q.MaxBytes, q.MaxFiles, "default"))
 		}
 		for _, q := range o.Exports {
-			say(true, "quota set --export %s", q.Path)
+			say(true, "%s", t.describeQuota("--export "+q.Path, q.MaxBytes, q.MaxFiles, "none"))
 		}
-	case *fsop.DirQuotaOrder:
-		for _, q := range o.Dirs {
-			each := q.EachBytes|q.EachFiles != 0
-			say(!each || q.MaxBytes|q.MaxFiles != 0, "quota set --dir %s", q.Path)
-			say(each, "quota set --each %s", q.Path)
+	case []DirQuotaChange:
+		for _, q := range o {
+			say(q.own, "%s", t.describeQuota("--dir "+q.Path, q.MaxBytes, q.MaxFiles, "default"))
+			say(q.each, "%s", t.describeQuota("--each "+q.Path, q.EachBytes, q.EachFiles, "none"))
 		}
+	case *fsop.HeldOrder:
+		say(o.Counts, "quota snapshots --on")
+		say(!o.Counts, "quota snapshots --off")
 	case *fsop.SnapshotOrder:
 		say(o.Create != "", "snapshot create %s", o.Create)
 		if s := o.Schedule; s != nil {

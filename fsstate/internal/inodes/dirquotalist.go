@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 )
@@ -46,33 +45,21 @@ func (v View) quotaAt(path string) ([]fsop.DirUse, fsop.Status) {
 		return nil, s
 	}
 	a := v.accounts().Account(dir.Ino)
-	a.Terms = v.termsOf(&dir)
+	f := v.Accounts()
+	a.Terms = f.TermsOf(dir.node())
 	if !a.HasQuota() {
 		return nil, fsop.OK
 	}
-	return []fsop.DirUse{dirUse(dir.Ino, &a)}, fsop.OK
+	return []fsop.DirUse{a.Describe(dir.Ino)}, fsop.OK
 }
 
 func (v View) quotasFrom(from uint64) (list []fsop.DirUse, next uint64) {
-	seen := 0
-	for ino, a := range v.accounts().From(from) {
-		if seen == fsop.DirQuotasListedMax {
-			return list, ino
-		}
-		seen++
-		if a.HasQuota() {
-			list = append(list, dirUse(ino, &a))
-		}
+	dirs, next := v.accounts().Page(from)
+	for _, dir := range dirs {
+		a := v.accounts().Account(dir)
+		list = append(list, a.Describe(dir))
 	}
-	return list, 0
-}
-
-func dirUse(ino uint64, a *accounts.Account) fsop.DirUse {
-	most := a.InForce()
-	return fsop.DirUse{
-		Ino: ino, MaxBytes: most.Bytes, MaxFiles: most.Files, Bytes: a.Bytes, Files: a.Files,
-		Quota: fsop.DirQuota{MaxBytes: a.Own.Bytes, MaxFiles: a.Own.Files, EachBytes: a.Each.Bytes, EachFiles: a.Each.Files},
-	}
+	return list, next
 }
 
 // pathFinder finds the paths of many directories. An inode does not know its name, so it searches

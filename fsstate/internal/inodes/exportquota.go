@@ -90,8 +90,8 @@ func (t *Table) account(n *Inode, dir uint64) {
 // Reaccount counts a stored file for the quotas that it belongs to, after its names have changed.
 func (t *Table) Reaccount(n *Inode) {
 	if t.State.Accounts.On {
-		f := accountFinder{table: t}
-		f.relabel(n)
+		f := t.book.Finder()
+		f.Relabel(n.node())
 		return
 	}
 	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
@@ -201,7 +201,9 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 		return
 	}
 	if t.State.Rules >= fsop.RulesDirQuotas {
-		t.limitExportedDir(dir, accounts.Limits{Bytes: q.MaxBytes, Files: q.MaxFiles})
+		if n := new(Inode); t.View().Inode(dir, n) {
+			t.book.LimitExport(n.node(), accounts.Limits{Bytes: q.MaxBytes, Files: q.MaxFiles}, t.contents())
+		}
 		return
 	}
 	if !t.State.exportQuotas.on {

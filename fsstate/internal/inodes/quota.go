@@ -172,7 +172,7 @@ func (t *Table) eachInode(ino uint64, most int, visit func(*Inode)) uint64 {
 // eachInodeWithin is eachInode for a visit that counts further places.
 func (t *Table) eachInodeWithin(places *Reach, ino uint64, most int, visit func(*Inode)) uint64 {
 	for ; most > 0 && !places.Spent(t.View()); most-- {
-		t.View().ReadAhead(ino+1, noLayer, false, func() []uint64 { return numbersFrom(ino + 1) })
+		t.View().ReadAhead(ino+1, 0, false, func() []uint64 { return numbersFrom(ino + 1) })
 		next := t.View().FirstKeys(layout.InodeKey(ino+1), tree.Key{Hi: fsop.InoLast, Lo: ^uint64(0)}, 1)
 		if next == nil {
 			return layout.InoMax

@@ -3,6 +3,7 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/tree"
@@ -95,21 +96,30 @@ type QuotaLimits struct {
 	version uint64
 	users   []fsop.UserQuota
 	exports []fsop.ExportUse
-	dirs    []dirTerms
+	dirs    []accounts.Ordered
+	held    heldRule
 }
 
 // QuotaLimits returns the quotas in force.
 func (v View) QuotaLimits() QuotaLimits {
-	return QuotaLimits{v.State.quotas.version, v.quotaList(), v.ExportUse(), v.orderedQuotas()}
+	r := QuotaLimits{version: v.State.quotas.version, users: v.quotaList(), exports: v.ExportUse(), held: v.State.heldRule}
+	if v.State.Accounts.On {
+		r.dirs = v.accounts().Ordered()
+	}
+	return r
 }
 
 // AdoptQuotas puts another state's quotas in force. The table must have none, and its export policy
-// must be set.
+// must be set. Only accounts may have stayed, as they were in that state with the same inodes.
 func (t *Table) AdoptQuotas(r QuotaLimits) {
 	if len(r.users) > 0 {
 		t.limitUsers(quotas{version: r.version}, r.users)
 	}
-	t.restartExportQuotas(r.exports)
-	t.adoptDirQuotas(r.dirs)
+	t.putHeldRule(r.held)
+	t.State.Accounts = t.View().accounts().Head()
+	if !t.State.Accounts.On {
+		t.restartExportQuotas(r.exports)
+		t.book.Adopt(r.dirs, t.contents())
+	}
 	t.countFiles(CountedByOrder)
 }

@@ -150,7 +150,7 @@ func (t *Table) UsePolicy(u *Policy) {
 	switch {
 	case slices.EqualFunc(dirs, t.View().ExportedDirs(), func(a, b fsop.Export) bool { return a.Dir == b.Dir }):
 	case t.State.Accounts.On:
-		t.followExports(dirs)
+		t.book.FollowExports(dirs, t.View().ExportedDirs())
 	case limited != nil:
 		t.restartExportQuotas(limited)
 	}

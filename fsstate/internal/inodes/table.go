@@ -18,6 +18,7 @@ type State struct {
 	quotas       quotas
 	exportQuotas exportQuotas
 	Accounts     accounts.Head
+	heldRule     heldRule
 	Removed      layout.RemovedFiles
 }
 
@@ -25,7 +26,8 @@ type State struct {
 func (s *State) Load(r tree.Reader) (err error) {
 	v := View{Reader: r, State: s}
 	s.quotas, s.exportQuotas = v.loadQuotas(), v.loadExportQuotas()
-	s.Accounts = v.accounts().Head()
+	rule, _ := v.Number(layout.HeldRuleKey)
+	s.Accounts, s.heldRule = v.accounts().Head(), heldRule(rule)
 	layout.GetNumbers(v.Reader, layout.RemovedKey, s.Removed.Fields()...)
 	s.Snapshots, s.Held, err = v.loadSnapshots()
 	return err
@@ -55,7 +57,8 @@ type Table struct {
 // NewTable returns the table in a tree. It calls onErase before an inode goes, and with kept
 // when a file loses its last name but stays.
 func NewTable(t *tree.Tree, s *State, e *layout.Effects, onErase func(ino uint64, kept bool)) *Table {
-	return &Table{State: s, tree: t, book: accounts.NewBook(layout.AccountsPart(t), &s.Accounts), effects: e, onErase: onErase}
+	book := accounts.NewBook(layout.AccountsPart(t), &s.Accounts, (*accountFiles)(s))
+	return &Table{State: s, tree: t, book: book, effects: e, onErase: onErase}
 }
 
 // View reads the live files. It is valid until the next change.
@@ -184,7 +187,9 @@ func (t *Table) erasePairs(n *Inode) {
 	t.tree.Delete(layout.InodeKey(n.Ino))
 	if n.Removed {
 		t.dequeue(n)
-		t.unlabelRemoved(n.Ino)
+		if t.State.Accounts.On {
+			t.book.Erase(n.Ino)
+		}
 		t.putRemovedFiles()
 	} else {
 		t.uncount(n)

@@ -31,6 +31,7 @@ import (
 //	1<<64 - 5           1<<32                                    what other users may own, and how far files are counted
 //	1<<64 - 5           1<<32 + 1 to 3                           the truncated files that may grow back (see inodes/regrow.go)
 //	1<<64 - 5           1<<32 + 4                                the names that open files have lost (see inodes/vacated.go)
+//	1<<64 - 5           1<<32 + 5                                whether snapshots count for quotas (see accounts/quota.go)
 //	1<<64 - 4           replica                                  how many bytes of files its disk has room for
 //	1<<64 - 3           part                                     a part of the settings
 //	1<<64 - 3           1<<8 + part                              a part of the ledger of epochs

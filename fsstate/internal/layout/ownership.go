@@ -20,8 +20,11 @@ var (
 	ExportTruncationsKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 3}
 )
 
-// VacatedKey is the key of the names that open files have lost. It is the last of its tag.
+// VacatedKey is the key of the names that open files have lost.
 var VacatedKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 4}
+
+// HeldRuleKey is the key of whether snapshots count for the quotas of directories. It is the last of its tag.
+var HeldRuleKey = tree.Key{Hi: QuotaTag, Lo: 1<<32 + 5}
 
 // OwnerKey is the key of a user's ownership.
 func OwnerKey(uid uint32) tree.Key { return tree.Key{Hi: QuotaTag, Lo: uint64(uid)} }

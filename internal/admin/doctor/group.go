@@ -240,9 +240,7 @@ func (x *examination) states(s Report) {
 	if files := s.files(); files != nil && files.Full() {
 		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
 	}
-	if full := s.nearlyFullDirs(); full != "" {
-		x.find(Warning, "quotas", nearlyFullDirsAdvice+terminal.Quote(x.Config), "%s", full)
-	}
+	x.findings = slices.Concat(x.findings, s.fullDirs(x.Config), s.weakQuotas(x.Config))
 	if open := s.open(); len(open) > 0 {
 		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), verdict.OpenDoor)
 	}

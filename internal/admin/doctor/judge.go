@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/wire"
@@ -91,20 +90,6 @@ func freeBytes(files *observe.FileUse) string {
 	return fmt.Sprintf("Enlarge the file system: bfsd resize. If anybody misses files, bfsd snapshot restore brings them back even now. "+
 		"If not, free %s by giving up %s for ever: bfsd snapshot delete %s",
 		terminal.Size(files.Surplus.Bytes), terminal.Count(len(names), "snapshot"), terminal.QuoteAll(names...))
-}
-
-const nearlyFullDirsAdvice = "Remove files there, or raise the limits. To list the fullest first: bfsd quota show --dir / --config "
-
-// nearlyFullDirs says how many directories are near their quotas; "" if none is.
-func (s Report) nearlyFullDirs() string {
-	files := s.files()
-	if files == nil || files.NearlyFullDirs == 0 {
-		return ""
-	}
-	if files.NearlyFullDirs == 1 {
-		return fmt.Sprintf("1 directory is nearly full: it has used %d %% of its quota or more", fsop.NearlyFullPercent)
-	}
-	return fmt.Sprintf("%s are nearly full: they have used %d %% of their quotas or more", terminal.Count(files.NearlyFullDirs, "directory"), fsop.NearlyFullPercent)
 }
 
 const lowDiskAdvice = "Free some space outside its store, or enlarge the disk: a replica whose disk is full stops. See docs/recovery.md#a-disk-is-full."

@@ -146,8 +146,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if files := s.files(); files != nil && files.Full() {
 		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))
 	}
-	if full := s.nearlyFullDirs(); full != "" {
-		fmt.Fprintf(w, "\n%s\n  %s\n", full, nearlyFullDirsAdvice+terminal.Quote(path))
+	for _, found := range s.fullDirs(path) {
+		fmt.Fprintf(w, "\n%s\n  %s\n", found.What, strings.ReplaceAll(found.Advice, "\n", "\n  "))
 	}
 	if small := s.smallDisks(); small != "" {
 		fmt.Fprintf(w, "\n%s\n  %s\n", small, smallDisksAdvice)

@@ -17,13 +17,13 @@ type inode struct {
 	ctime          fsop.Time
 }
 
-// linked is the copy of a file that its names in one export share. No link crosses exports.
+// linked is the copy of a file that its names within one boundary share.
 type linked struct {
-	export uint64 // see exportOf
+	within boundary
 	handle fsop.Handle
 }
 
-const lostLinks = "hard links between exports, or over 65,000 to a file; they become copies"
+const lostLinks = "hard links between exports or quotas, or over 65,000 to a file; they become copies"
 
 // links remembers the files that have several names. A shard stays locked while one of its files
 // is copied, so that the other names wait for the copy.
@@ -55,7 +55,7 @@ func (r *run) file(at place, s *source, old *fsop.Attr) error {
 		_, err := r.firstName(at, s, old)
 		return err
 	}
-	export, err := r.exportOf(at.dir)
+	within, err := r.boundaryOf(at.dir)
 	if err != nil {
 		return err
 	}
@@ -63,8 +63,8 @@ func (r *run) file(at place, s *source, old *fsop.Attr) error {
 	shard := &r.links.shards[s.Ino%uint64(len(r.links.shards))]
 	shard.Lock()
 	for _, c := range shard.copies[id] {
-		isLinked := old != nil && handle(old) == c.handle // perhaps before the exports were made
-		if isLinked || c.export == export {
+		isLinked := old != nil && handle(old) == c.handle // perhaps before the exports or quotas were made
+		if isLinked || c.within == within {
 			shard.Unlock()
 			return r.furtherName(at, s, old, c.handle)
 		}
@@ -80,7 +80,7 @@ func (r *run) file(at place, s *source, old *fsop.Attr) error {
 	if shard.copies == nil {
 		shard.copies = map[inode][]linked{}
 	}
-	shard.copies[id] = append(shard.copies[id], linked{export, first})
+	shard.copies[id] = append(shard.copies[id], linked{within, first})
 	return nil
 }
 

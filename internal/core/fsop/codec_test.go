@@ -59,6 +59,7 @@ func sampleOps() []*Op {
 		&Observe{Object: h, Entries: 4096, Begin: true},
 		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
 		&SetDirQuota{Order: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
+		&SetHeld{Order: []byte("order"), Signature: []byte("signature")}, &SurveyQuotas{Path: "/a", From: 2, Alone: true}, &FindQuota{Dir: h},
 		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
@@ -174,6 +175,8 @@ func sampleResults() map[Kind]Result {
 	samples[KindSumUsage] = &SumUsageResult{Head{}, []UsageSum{{UsageKey{2, 1000}, Usage{3, 4096, 192}}}, []UsageDir{{2, 1, "monday"}}, 4, 5, true}
 	samples[KindSetDirQuota] = &SetDirQuotaResult{Head{ENOTDIR}, 3, 1}
 	samples[KindListDirQuotas] = &ListDirQuotasResult{Head{}, 3, 4, 5, []DirUse{{2, DirQuota{"/a", 1, 2, 3, 4}, 1, 2, 4096, 1}}, 3}
+	samples[KindSetHeld], samples[KindFindQuota] = &SetHeldResult{Head{ENOTSYNC}}, &FindQuotaResult{Head{}, 2}
+	samples[KindSurveyQuotas] = &SurveyQuotasResult{Head{}, 3, 4, 5, true, 1, []DirAccount{{DirUse{Ino: 2, Bytes: 4096}, 8192, true}}, []DirParent{{2, 1}}, 3}
 	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}
 	return samples

@@ -83,6 +83,9 @@ const (
 	KindSumUsage
 	KindSetDirQuota
 	KindListDirQuotas
+	KindSetHeld
+	KindSurveyQuotas
+	KindFindQuota
 	KindEnd
 )
 

@@ -167,4 +167,10 @@ var operations = [KindEnd]operation{
 		func(a *SetDirQuota) *OpError { return checkSigned("quotas", a.Order, dirQuotaOrderMax, a.Signature) })),
 	KindListDirQuotas: from(RulesDirQuotas, describe[ListDirQuotas, ListDirQuotasResult]("ListDirQuotas", changesNothing, nil,
 		func(a *ListDirQuotas) *OpError { return atMost(PathMax, ENAMETOOLONG, "path of %d bytes", len(a.Path)) })),
+	KindSetHeld: from(RulesHeld, describe[SetHeld, SetHeldResult]("SetHeld", changesRights, nil,
+		func(a *SetHeld) *OpError { return checkSigned("quotas", a.Order, heldOrderMax, a.Signature) })),
+	KindSurveyQuotas: from(RulesHeld, describe[SurveyQuotas, SurveyQuotasResult]("SurveyQuotas", changesNothing, nil,
+		func(a *SurveyQuotas) *OpError { return atMost(PathMax, ENAMETOOLONG, "path of %d bytes", len(a.Path)) })),
+	KindFindQuota: from(RulesHeld, describe[FindQuota, FindQuotaResult]("FindQuota", changesNothing,
+		func(a *FindQuota) objects { return objects{&a.Dir} }, nil)),
 }

@@ -19,6 +19,7 @@ var heavy = [KindEnd]Rules{
 	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
 	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
 	KindSumUsage: RulesSpace, KindSetDirQuota: RulesDirQuotas, KindListDirQuotas: RulesDirQuotas,
+	KindSurveyQuotas: RulesHeld,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
@@ -37,7 +38,7 @@ func work(args Args) int {
 	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
 	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks, *SumUsage,
-		*SetDirQuota, *ListDirQuotas:
+		*SetDirQuota, *ListDirQuotas, *SurveyQuotas:
 		return IOMax
 	}
 	return 0

@@ -30,6 +30,7 @@ func Files(node *replica.Node) prometheus.Collector {
 		out <- gauge("bfsd_files", "Files, directories and links.", float64(s.Files.Files))
 		out <- gauge("bfsd_files_limit", "How many there can be.", float64(s.Files.FilesMax))
 		out <- gauge("bfsd_quota_directories_nearly_full", "Directories that have used 90 % of a quota or more.", float64(s.Files.NearlyFullDirs))
+		out <- gauge("bfsd_quota_directories_refused", "Directories that cannot grow because of what snapshots hold of them.", float64(s.Files.RefusedDirs))
 		surplus := cmp.Or(s.Files.Surplus, new(observe.Surplus))
 		out <- prometheus.MustNewConstMetric(surplusBytes, prometheus.GaugeValue, float64(surplus.Bytes), strings.Join(surplus.Snapshots, " "))
 	})

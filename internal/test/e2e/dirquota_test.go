@@ -17,6 +17,7 @@ import (
 type quotaUse struct {
 	Path         string
 	Bytes, Files uint64
+	Held         uint64 `json:"snapshot_bytes"`
 	BytesMax     uint64 `json:"bytes_max"`
 	FilesMax     uint64 `json:"files_max"`
 }
@@ -198,7 +199,9 @@ func TestAMountedVolumeHasTheSizeOfItsClass(t *testing.T) {
 	run(write(mounts[later]+"/more", 2))
 	says(t, run("! "+write(mounts[earlier]+"/more", 2)), "quota exceeded")
 	c.bfsd("quota set --bytes 3MiB --dir /volumes") // which the two exceed together
-	c.dfEqualsQuota(guest, mounts[later], "/volumes")
+	if df := strings.Fields(run("df -m --output=size,avail " + mounts[later] + " | tail -n 1")); !slices.Equal(df, []string{"4", "0"}) {
+		t.Errorf("df shows %v MiB in all and free, want the volume's own use, which is just over 3, and 0", df)
+	}
 	says(t, run("! "+write(mounts[later]+"/last", 1)), "quota exceeded")
 
 	c.must(guest.Unmount(t.Context(), mounts[later]))

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/klauspost/compress/zstd"
 
 	"bfsd/internal/admin/membership"
@@ -351,7 +352,8 @@ func (r release) compareDirQuotas(t *testing.T, u *cluster) {
 	var then, now map[string]any
 	r.decode(t, "quotas.json", &then)
 	u.decode("quota show", &now)
-	if diff := cmp.Diff(then, now); diff != "" {
+	added := cmpopts.IgnoreMapEntries(func(key string, _ any) bool { return key == "snapshot_bytes" || key == "counting" })
+	if diff := cmp.Diff(then, now, added); diff != "" {
 		t.Errorf("the quotas (-then +now):\n%s", diff)
 	}
 	for _, dir := range []string{"/many", "/team", "/team/one"} {
