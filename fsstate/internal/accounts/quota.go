@@ -73,7 +73,8 @@ func (s Space) availableIn(q *Quota) uint64 {
 }
 
 // Refuses reports whether a large write to a directory fails because of what snapshots keep of it.
+// For a small quota, a write of a tenth of it is large.
 func (s Space) Refuses(q *Quota) bool {
-	left := s.availableIn(q)
-	return q.BytesMax > 0 && left < fsop.IOMax && left < s.Available
+	left, large := s.availableIn(q), min(fsop.IOMax, max(fsop.PageSize, q.BytesMax/10))
+	return q.BytesMax > 0 && left < large && left < s.Available
 }
