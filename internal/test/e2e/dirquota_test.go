@@ -22,17 +22,18 @@ type quotaUse struct {
 	FilesMax     uint64 `json:"files_max"`
 }
 
-// quotas returns those of all exports and directories, which must have been counted.
+// quotas returns those of all exports and directories, once they are counted. An upgrade may begin a count.
 func (c *cluster) quotas() []quotaUse {
 	c.T.Helper()
 	var shown struct {
 		Counting             bool
 		Exports, Directories []quotaUse
 	}
-	c.decode("quota show", &shown)
-	if shown.Counting {
-		c.T.Fatal("the replicas are counting the files")
-	}
+	harness.Await(c.T, "the end of the count", func() bool {
+		shown.Exports, shown.Directories = nil, nil
+		c.decode("quota show", &shown)
+		return !shown.Counting
+	}, func() string { return fmt.Sprint(shown) })
 	return slices.Concat(shown.Exports, shown.Directories)
 }
 

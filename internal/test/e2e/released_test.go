@@ -330,10 +330,14 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		return
 	}
 	r.compareSnapshots(t, c, root, s.Run("snapshot", "list", "--json", "--config", file))
+	u := &cluster{Site: s, dir: dir}
+	if r.file(t, "quotas.json") != "" { // the new feature level counts the directories again
+		u.awaitNewestLevel()
+		u.quotas()
+	}
 	if then, now := r.file(t, "quotas.txt"), s.Run("quota", "show", "--config", file); !slices.Equal(tableRows(now), tableRows(then)) {
 		t.Errorf("the quotas are\n%s\nand were\n%s", now, then)
 	}
-	u := &cluster{Site: s, dir: dir}
 	r.compareDirQuotas(t, u)
 	if r.commit == lastRelease || tier.Third() { // they double the test's time
 		u.awaitNewestLevel()
@@ -352,7 +356,7 @@ func (r release) compareDirQuotas(t *testing.T, u *cluster) {
 	var then, now map[string]any
 	r.decode(t, "quotas.json", &then)
 	u.decode("quota show", &now)
-	added := cmpopts.IgnoreMapEntries(func(key string, _ any) bool { return key == "snapshot_bytes" || key == "counting" })
+	added := cmpopts.IgnoreMapEntries(func(key string, _ any) bool { return key == "snapshot_bytes" })
 	if diff := cmp.Diff(then, now, added); diff != "" {
 		t.Errorf("the quotas (-then +now):\n%s", diff)
 	}
@@ -432,12 +436,20 @@ func (r release) backupOpensWhole(t *testing.T) {
 	r.compare(t, harness.Local(t), r.imported(t, filepath.Join(r.dir, "..", "backup.tar")))
 }
 
-// tableRows returns the rows of some quota tables as awk sees them, without the headings.
+// tableRows returns the rows of some quota tables as awk sees them, without the headings, and
+// without the column that release 0.11 has added.
 func tableRows(tables string) (rows []string) {
+	const added = "IN SNAPSHOTS"
+	column := -1
 	for line := range strings.Lines(strings.TrimSpace(tables)) {
-		if !strings.Contains(strings.ToLower(line), "at most") {
-			rows = append(rows, strings.Join(strings.Fields(line), " "))
+		if strings.Contains(strings.ToLower(line), "at most") {
+			column = strings.Index(line, added)
+			continue
 		}
+		if column >= 0 && column < len(line) {
+			line = line[:column] + line[min(column+len(added), len(line)):]
+		}
+		rows = append(rows, strings.Join(strings.Fields(line), " "))
 	}
 	return rows
 }
