@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"slices"
 
-	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
@@ -38,7 +37,7 @@ type checker struct {
 	inodes.View
 	report layout.Report
 
-	accounts *accounts.Audit // nil unless the state has accounts
+	accounts *inodes.AccountAudit // nil unless the state has accounts
 
 	inodes  []checked // by number
 	removed uint64    // how many of them are
