@@ -23,6 +23,7 @@ import (
 //	lie          answers clients with wrong results and signs wrong checkpoint roots
 //	wrong-digest votes for batches that nobody proposed
 //	slow         as primary, delays each proposal to just below the view-change timeout; slow:DURATION sets the delay
+//	slow-large   like slow, but only for proposals with a large request; also slow-large:DURATION
 //	withhold     passes on none of the large requests that clients give it for the others
 //	corrupt      sends modified pages to replicas that fetch the state, and is otherwise correct
 type misbehaviour struct {
@@ -30,7 +31,7 @@ type misbehaviour struct {
 	late time.Duration // for slow; 0: just below the view-change timeout
 }
 
-var misbehaviours = []string{"mute", "equivocate", "lie", "wrong-digest", "slow", "withhold", "corrupt"}
+var misbehaviours = []string{"mute", "equivocate", "lie", "wrong-digest", "slow", "slow-large", "withhold", "corrupt"}
 
 func newMisbehaviour(self wire.ReplicaID) (misbehaviour, error) {
 	for entry := range strings.SplitSeq(os.Getenv("BFSD_BYZANTINE"), ",") {
@@ -39,12 +40,12 @@ func newMisbehaviour(self wire.ReplicaID) (misbehaviour, error) {
 			continue
 		}
 		m := misbehaviour{kind: kind}
-		if late, ok := strings.CutPrefix(kind, "slow:"); ok {
+		if name, late, ok := strings.Cut(kind, ":"); ok && strings.HasPrefix(name, "slow") {
 			var err error
 			if m.late, err = time.ParseDuration(late); err != nil || m.late <= 0 {
 				return misbehaviour{}, fmt.Errorf("BFSD_BYZANTINE: %q is not a positive duration such as 20ms", late)
 			}
-			m.kind = "slow"
+			m.kind = name
 		}
 		if !slices.Contains(misbehaviours, m.kind) {
 			return misbehaviour{}, fmt.Errorf("BFSD_BYZANTINE: unknown behaviour %q, want one of %v", kind, misbehaviours)
@@ -55,6 +56,14 @@ func newMisbehaviour(self wire.ReplicaID) (misbehaviour, error) {
 }
 
 func (m misbehaviour) withholds() bool { return m.kind == "withhold" || m.kind == "mute" }
+
+func (m misbehaviour) delays(message wire.Message) bool {
+	p, isProposal := message.(*wire.PrePrepare)
+	if !isProposal || m.kind != "slow-large" {
+		return isProposal && m.kind == "slow"
+	}
+	return slices.ContainsFunc(p.Entries, func(e wire.Entry) bool { return e.Digest != wire.NullDigest })
+}
 
 func (s *sender) emit(to wire.Principal, m wire.Message) {
 	switch s.faulty.kind {
@@ -84,7 +93,7 @@ func (s *sender) emitAll(m auth.Verified) {
 	for i, peer := range s.peers {
 		switch lie := s.faulty.falsify(m.Message(), i); {
 		case s.faulty.kind == "mute":
-		case s.faulty.kind == "slow" && m.Message().Kind() == wire.KindPrePrepare:
+		case s.faulty.delays(m.Message()):
 			late := cmp.Or(s.faulty.late, s.cluster.Tunables.ViewChangeTimeout()*4/5)
 			time.AfterFunc(late, func() { s.send(peer, m.Raw()) })
 		case lie != nil:

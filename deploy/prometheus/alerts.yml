@@ -168,7 +168,7 @@ groups:
           description: "This front end reaches no working quorum. Run bfsd status, then bfsd doctor. See docs/recovery.md#the-mount-hangs"
 
       - alert: BfsdViewChangesOften
-        expr: sum by (instance) (increase(bfsd_view_changes_total{reason!="rejoining"}[15m])) > 5
+        expr: sum by (instance) (increase(bfsd_view_changes_total{reason!~"rejoining|term_over"}[15m])) > 5
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} left {{ $value }} views in a quarter of an hour"

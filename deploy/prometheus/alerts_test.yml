@@ -19,6 +19,7 @@ tests:
       - {series: 'bfsd_client_slots_in_use{instance="g"}', values: '4x60'}
       - {series: 'bfsd_client_calls_completed_total{instance="g"}', values: '0+500x60'}
       - {series: 'bfsd_in_doubt{instance="a"}', values: '0x60'}
+      - {series: 'bfsd_view_changes_total{instance="a",reason="term_over"}', values: '0+1x60'}
       - {series: 'bfsd_link_up{instance="a",peer="replica 1"}', values: '1x60'}
       - {series: 'bfsd_link_up{instance="a",peer="replica 2"}', values: '1x60'}
       - {series: 'bfsd_build_info{instance="a",revision="x"}', values: '1x60'}

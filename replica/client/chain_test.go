@@ -55,3 +55,36 @@ func TestACarrierIsNotBlamedForAHeldRequest(t *testing.T) {
 		}
 	})
 }
+
+// The backups would vouch for a sample, and the primary would stop holding it. That matters only behind a
+// large request, which takes another way.
+func TestASmallRequestOfAChainIsASampleUnlessALargeOneIsAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newGroup(t, 4).connect(func(cfg *Config) { cfg.Draw = func() float64 { return 0 } })
+		begun := func(before *chain.Link, isLarge bool) *chain.Link {
+			link := new(chain.Link)
+			link.Follow(before, isLarge)
+			link.Begin(chain.Name{Slot: 9, Number: 1})
+			return link
+		}
+		ended := begun(nil, true)
+		behindEnded := begun(ended, false)
+		ended.End(time.Now())
+		for name, test := range map[string]struct {
+			after   *chain.Link
+			samples uint64
+		}{
+			"a small one":                    {begun(nil, false), 1},
+			"a large one":                    {begun(nil, true), 0},
+			"a small one behind a large one": {begun(begun(nil, true), false), 0},
+			"and after that has ended":       {behindEnded, 1},
+		} {
+			before := c.Stats().SentToAll
+			_, err := c.Call(t.Context(), Operation{Op: []byte("page"), After: test.after, Link: new(chain.Link)})
+			kit.Must(t, err)
+			if samples := c.Stats().SentToAll - before; samples != test.samples {
+				t.Errorf("behind %s, there are %d samples", name, samples)
+			}
+		}
+	})
+}

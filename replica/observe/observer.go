@@ -237,6 +237,17 @@ func (o *Observer) Suspicions() []Suspicion {
 	return suspicions
 }
 
+// ViewReason returns why the replica asked for a view; "" if that is not among its latest events.
+func (o *Observer) ViewReason(view uint64) string {
+	occurrences, _ := o.chronicle.read()
+	for _, e := range slices.Backward(occurrences) {
+		if e.View == view && e.Event == pbft.TraceViewChange.String() {
+			return e.Reason
+		}
+	}
+	return ""
+}
+
 // Report completes a status to a full report, and keeps recording message flows for some seconds.
 func (o *Observer) Report(s Status) Report {
 	r := Report{Status: s, Load: o.load.read(), Flows: o.flows.watch(time.Now())}

@@ -11,6 +11,7 @@ type Status struct {
 	ID         uint32 `json:"id"`
 	PID        int    `json:"pid"`
 	View       uint64 `json:"view"`
+	ViewReason string `json:"view_reason,omitempty"` // why it left the view before; "" if it has forgotten
 	Primary    uint32 `json:"primary"`
 	Executed   uint64 `json:"executed"`    // last batch executed, tentatively or not
 	Committed  uint64 `json:"committed"`   // last batch executed and committed

@@ -12,10 +12,7 @@ import (
 func chained(t *testing.T) *cluster {
 	c := newCluster(t, 1, func(cfg *Config) {
 		cfg.Slots, cfg.InlineBytes = 4, 16
-		cfg.Follows = func(op []byte) (slot wire.Slot, number uint64) {
-			_, _ = fmt.Sscanf(string(op), "after %d %d", &slot, &number) // others follow nothing
-			return slot, number
-		}
+		cfg.Follows = followsByText
 	}, alice, mallory)
 	c.lan(nil)
 	return c
@@ -87,4 +84,10 @@ func TestOneVouchReleasesNoRequest(t *testing.T) {
 	c.mustHaveRun(t)
 	c.says(2, &wire.Vouch{Replica: 2, Client: alice, Slot: 1, Number: 1, Digest: wire.Digest{1}}, 0) // another copy
 	c.mustHaveRun(t, 1)
+}
+
+// followsByText reads "after SLOT NUMBER" at the start of an operation. Others follow nothing.
+func followsByText(op []byte) (slot wire.Slot, number uint64) {
+	_, _ = fmt.Sscanf(string(op[:min(len(op), 64)]), "after %d %d", &slot, &number)
+	return slot, number
 }

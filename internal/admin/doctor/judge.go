@@ -12,6 +12,7 @@ import (
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
+	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
@@ -63,6 +64,11 @@ func (s Report) files() *observe.FileUse {
 		}
 	}
 	return observe.MedianUse(said, (len(s.Replicas)-1)/3)
+}
+
+// termEnded reports whether more than f replicas have entered the view for that reason.
+func (s Report) termEnded(f int) bool {
+	return len(s.where(func(r *Replica) bool { return r.View == s.View && r.ViewReason == pbft.ReasonTermOver.String() })) > f
 }
 
 // makeRoom says what to do about a file system that is nearly full.

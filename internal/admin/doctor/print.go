@@ -86,6 +86,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)
 	}
+	if s.termEnded(cluster.F()) {
+		fmt.Fprintln(w, "the last primary was replaced because large calls had waited for it (term_over); that alone shows no fault")
+	}
 	if files := s.files(); files != nil {
 		fmt.Fprintf(w, "files: %v\n\n", files)
 	}

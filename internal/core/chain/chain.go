@@ -27,8 +27,8 @@ const (
 	Ended // with a result or without
 )
 
-// Link is a call as the next one in its chain sees it. The zero value is Waiting. Begin, End and
-// Name accept a nil Link.
+// Link is a call as the next one in its chain sees it. The zero value is Waiting. All methods but Await
+// and Watch accept a nil Link.
 type Link struct {
 	mu      sync.Mutex
 	stage   Stage
@@ -36,6 +36,35 @@ type Link struct {
 	end     time.Time
 	changed chan struct{} // closed at the next stage; nil while nobody waits
 	wake    func()        // see Watch
+	large   *Link         // the last call of the chain up to this one with a large request; nil: none is in flight
+}
+
+// Follow precedes Begin. before is the call that this one follows, or nil.
+func (l *Link) Follow(before *Link, isLarge bool) {
+	if l == nil {
+		return
+	}
+	large := l
+	if !isLarge {
+		large = before.LargeInFlight()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.large = large
+}
+
+// LargeInFlight returns the last call of the chain up to this one with a large request, unless that has ended.
+func (l *Link) LargeInFlight() *Link {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	large := l.large
+	l.mu.Unlock()
+	if large.Name().Number == 0 {
+		return nil
+	}
+	return large
 }
 
 // Begin records the name of the call's request.

@@ -21,6 +21,7 @@ const words = new Map(Object.entries({
   restarted: "the primary restarted",
   slow_primary: "the primary was too slow",
   lost_primary: "the primary could not be reached",
+  term_over: "large calls had waited for long enough to try another primary",
   refused: "a proposal was refused",
   equivocation: "contradictory proposals",
   "bad new view": "an invalid change of primary",
