@@ -11,7 +11,7 @@ type Optimisations struct {
 	DigestReplies bool `toml:"digest_replies" comment:"One replica answers with the result and the others with its digest; off: all with the result."`
 	Tentative     bool `toml:"tentative" comment:"Operations execute as soon as they are prepared, to be undone if they do not commit; off: when they have committed."`
 	ReadOnly      bool `toml:"read_only" comment:"Operations that change nothing are not ordered; off: they are ordered like others."`
-	LargeRequests bool `toml:"large_requests" comment:"Requests above large_request_bytes go from the client to all replicas; off: all travel inside their batch."`
+	LargeRequests bool `toml:"large_requests" comment:"Requests above large_request_bytes travel apart from their batch; off: all travel inside their batch."`
 	Piggyback     bool `toml:"piggyback" comment:"COMMITs ride on other messages, or wait for 5 ms; off: each is a message by itself, at once."`
 	EarlyPropose  bool `toml:"early_propose" comment:"With durability disk, replicas propose and vote before a batch is on their disks, so a change waits for one sync; off: for three. Off in files that do not have it."`
 	Following     bool `toml:"following" json:"-" comment:"Gateways answer reads from their caches, under leases; replicas recall what others change. Off: replicas grant no leases. Members may differ."`
