@@ -1,15 +1,17 @@
-// Package nfs is the NFS version 3 server. It turns each NFS call (RFC 1813) into exactly one
-// fsstate operation, has a Backend run it, and turns the result into the reply. So every call is
-// atomic, whether the backend is one file system behind a lock (Local) or a replicated group.
+// Package nfs is the NFS server. It serves version 3 (RFC 1813) itself, and passes versions 4.1 and
+// 4.2 to package nfs4. It turns each call into fsstate operations, has a Backend run them, and
+// turns the results into the reply. Each operation is atomic, whether the backend is one file
+// system behind a lock (Local) or a replicated group. Most calls of version 3 are one operation;
+// ARCHITECTURE.md lists the others.
 //
 // NFS and MOUNT share one port, so a client needs no rpcbind. The lock protocols of version 3 share
 // it too, but clients find them through rpcbind: see packages nlm, nsm and rpcbind. Calls on one
 // connection run concurrently, within the limits of package rpc.
 //
-// The server knows XDR and file-system operations, but not whether or how they are replicated. It
-// keeps no state about files: handles, verifiers and cookies mean the same on every server of a
-// cluster. Start with Server and Backend, then call.go (the path of a call), then the proc_*.go
-// files (the procedures).
+// The server knows XDR and file-system operations, but not whether or how they are replicated. For
+// version 3 it keeps no lasting state about files: handles, verifiers and cookies mean the same on
+// every server of a cluster. Start with Server and Backend, then call.go (the path of a call), then
+// the proc_*.go files (the procedures).
 //
 // # Calls that wait
 //

@@ -2,11 +2,12 @@
 // NFS servers and compares them: bfsd's replicated file system, the same without replication, go-nfs, nfs-ganesha, the Linux
 // kernel's server, anything mounted.
 //
-// It knows no server's insides: it starts programs, mounts or speaks NFSv3, and measures. Three workloads share everything
-// but their phases. The Andrew benchmark works on copies of a source tree that is generated from a seed: MakeDir makes the
-// directories, Copy writes the files, ScanDir lists and stats everything, ReadAll reads every byte, Make compiles and links.
-// postmark is a mail server's small files, sequential one large file. Every run ends with a verification through a fresh
-// mount.
+// It knows no server's insides: it starts programs, mounts or speaks NFSv3, and measures. The
+// workloads share everything but their phases. The Andrew benchmark works on copies of a source
+// tree that is generated from a seed: MakeDir makes the directories, Copy writes the files, ScanDir
+// lists and stats everything, ReadAll reads every byte, Make compiles and links. postmark is a mail
+// server's small files, sequential one large file; package workload has the others. Every run ends
+// with a verification through a fresh mount.
 //
 // Start reading at main.go. target.go lists the servers (bfsd.go, ganesha.go, knfsd.go and peers.go
 // start them), fault.go what may be wrong meanwhile. bench.go interleaves the runs, and run.go makes one:

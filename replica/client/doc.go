@@ -1,6 +1,6 @@
 // Package client invokes operations on the group of replicas. It authenticates and sends a request,
 // collects a quorum of matching replies, and retransmits until there is one (TOCS §4.2, §5). NFS
-// front ends call Call (internal/server/fsservice).
+// front ends call Call (internal/client/fsclient).
 //
 // No single replica is trusted: a result needs 2f+1 replicas that vouch for its digest, a new view
 // f+1. Of a large result, one replica, the replier, sends the bytes, and the others the digest. Two
@@ -65,7 +65,7 @@
 // about to arrive: for 400 MiB written, 200 to 1,000 MB instead of 40 to 160 MB. That saves a fifth
 // of the time; on a machine that is busy with computations it costs a tenth.
 //
-// Large requests leave a client's host once (carry.go, replica/pbft/carry.go). One replica, another
-// each time, passes each on to the others. The request's MACs make that safe;
+// Large requests leave a client's host once (carry.go, replica/pbft/carry.go). One of the near
+// replicas, another each time, passes each on to the others. The request's MACs make that safe;
 // replica/pbft/PROTOCOL.md says why faulty carriers cost only time.
 package client

@@ -21,7 +21,7 @@
 // labels the pages; wrong labels only cost their sender the advantage.
 //
 // Pages are hashed in pairs on amd64 (replica/wire/pagehash), which takes half the time. This is
-// the project's only assembly: the standard library hashes one message at a time, and other Go
+// the product's only assembly: the standard library hashes one message at a time, and other Go
 // libraries need AVX-512 and sixteen goroutines, or messages of 64 bytes. It handles no secrets,
 // and a test compares it with crypto/sha256. The build tag purego leaves it out.
 package wire

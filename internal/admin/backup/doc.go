@@ -1,7 +1,7 @@
-// Package backup writes and reads the archives of bfsd export and bfsd import. GNU tar can unpack
-// them. They also contain everything to restore exactly the same state, with the same root, and the
-// certificate for that root. The package knows the file system (fsstate) and tar; the caller has to
-// decide whose signatures prove a root.
+// Package backup writes and reads the archives of bfsd backup create and restore. GNU tar can
+// unpack them. They also contain everything to restore exactly the same state, with the same root,
+// and the certificate for that root. The package knows the file system (fsstate) and tar; the
+// caller has to decide whose signatures prove a root.
 //
 // # Format
 //
@@ -35,6 +35,6 @@
 // is our own because archive/tar writes no sparse files and does not report holes.
 //
 // A cluster made from a backup begins with a checkpoint, with a certificate that the new replicas'
-// keys signed during bfsd import. cluster.toml names its root, so a replica without that state does
-// not begin with an empty one.
+// keys signed during bfsd backup restore. cluster.toml names its root, so a replica without that
+// state does not begin with an empty one.
 package backup

@@ -59,7 +59,7 @@ type stateFile struct {
 }
 
 // manifestHead is part of the format: each release refuses a manifest with other bytes. So it cannot
-// gain the flags --acls --xattrs, which the manual and bfsd export --help give to tar.
+// gain the flags --acls --xattrs, which the manual and bfsd backup create --help give to tar.
 const manifestHead = "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n" +
 	"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n"
 

@@ -16,8 +16,8 @@ import (
 	"bfsd/internal/server/spill"
 )
 
-// Import describes a backup to read, by the flags of bfsd import. The steps are Open, Read, Verify
-// and NewCluster.
+// Import describes a backup to read, by the flags of bfsd backup restore. The steps are Open, Read,
+// Verify and NewCluster.
 type Import struct {
 	Archive string // "-": standard input; a directory is a mirror
 	Check   bool   // no cluster will be made

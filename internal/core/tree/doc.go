@@ -40,7 +40,7 @@
 // the last checkpoint, under its prefix, with each child's digest and size. So the subtrees and
 // pages that are used least leave memory. They come back from their records and pairs, and are
 // compared with their parents' digests: where something lies changes no result and no root. Only
-// the tables of clients, locks and settings stay. A caller that must not wait for a disk tries an
-// operation with what is in memory, and leaves the rest to a fork (access.go). Commands without a
-// store use a temporary one (scratch.go).
+// tables such as those of clients, locks, settings and the audit log stay. A caller that must not
+// wait for a disk tries an operation with what is in memory, and leaves the rest to a fork
+// (access.go). Commands without a store use a temporary one (scratch.go).
 package tree

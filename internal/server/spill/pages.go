@@ -1,6 +1,6 @@
-// Package spill is a temporary store, with which export, import and fsck need no memory for a whole
-// state. Pages stay where they are, in a backup or in a replica's store, or else go to a temporary
-// file. The tree's index and the small pairs go to a temporary database.
+// Package spill is a temporary store, with which bfsd backup and bfsd fsck need no memory for a
+// whole state. Pages stay where they are, in a backup or in a replica's store, or else go to a
+// temporary file. The tree's index and the small pairs go to a temporary database.
 //
 // Start reading at [Pages].
 package spill

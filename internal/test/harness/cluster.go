@@ -32,7 +32,7 @@ func (s *Site) Init(dir string, more ...string) {
 	s.Run(slices.Concat([]string{"init"}, s.Placement(dir), more)...)
 }
 
-// Placement returns the flags of bfsd init and bfsd import for four replicas at the site.
+// Placement returns the flags of bfsd init and bfsd backup restore for four replicas at the site.
 func (s *Site) Placement(dir string) []string {
 	hosts := strings.Join(slices.Repeat([]string{s.Host()}, 4), ",")
 	return []string{"--dir", dir, "--hosts", hosts, "--port", strconv.Itoa(FreePort(s.T))}

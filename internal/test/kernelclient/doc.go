@@ -1,7 +1,8 @@
-// Package kernelclient gives tests and benchmarks a real Linux NFSv3 mount. It uses the client of this machine's kernel if there
-// is one. Otherwise it runs a user-mode Linux kernel as an ordinary process. [GuestOptions] can ask for a [Kind] of kernel: since
-// Linux 6.10 the client creates files that it does not know without looking them up first, so tests run on an older and on the
-// newest kernel. The latter, [VM], runs in a virtual machine.
+// Package kernelclient gives tests and benchmarks a real Linux mount by NFS 3 or 4. It uses the
+// client of this machine's kernel if there is one. Otherwise it runs a user-mode Linux kernel as an
+// ordinary process. [GuestOptions] can ask for a [Kind] of kernel: since Linux 6.10 the client
+// creates files that it does not know without looking them up first, so tests run on an older and
+// on the newest kernel. The latter, [VM], runs in a virtual machine.
 //
 // A [Network] is a private network namespace. Servers run in it (Command, Listen) and listen at [Address]. A
 // [Guest] is one NFS client machine on that network. It mounts ([Guest.Mount]), runs programs ([Guest.Exec], [Guest.Script]) and

@@ -2,8 +2,9 @@
 // mount gives up on a call without telling the server, and the program tries again. Calls run
 // concurrently, so the abandoned one could otherwise execute last, and undo a confirmed change.
 //
-// Each call takes range locks when it arrives (claim.go), and waits only for earlier calls, so
-// waits cannot deadlock. Reads take none. The package knows no files and no replicas.
+// Each call takes range locks when it arrives (claim.go), and waits for them only behind earlier
+// calls, so waits cannot deadlock. Reads take none. A WRITE that the client has swapped also waits
+// for a later one, until a timer ends (swapped.go). The package knows no files and no replicas.
 //
 // Start reading at Queue.Enter.
 package order
