@@ -14,22 +14,16 @@ type complaints struct {
 	mu      sync.Mutex
 	last    time.Time
 	omitted int
-	more    int // lines that may follow one within the interval
-	left    int // of those
 }
 
 func (c *complaints) warn(log *slog.Logger, msg string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch {
-	case c.last.IsZero() || time.Since(c.last) >= complaintInterval:
-		c.last, c.left = time.Now(), c.more
-	case c.left > 0:
-		c.left--
-	default:
+	if !c.last.IsZero() && time.Since(c.last) < complaintInterval {
 		c.omitted++
 		return
 	}
+	c.last = time.Now()
 	if c.omitted > 0 {
 		args = append(args, "omitted_before", c.omitted)
 	}

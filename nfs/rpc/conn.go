@@ -382,6 +382,7 @@ func (c *conn) serve(ctx context.Context, t *task) {
 	if t.deny != nil {
 		if !t.isProbe() { // a client may ask for TLS
 			c.srv.count(EventDenied)
+			c.srv.reportFlavor(&t.call, t.deny)
 		}
 		encodeDenied(&r.enc, t.deny)
 	} else {

@@ -23,6 +23,7 @@ func (s *Server) dispatch(ctx context.Context, call *Call, r *reply) Outcome {
 	switch {
 	case ok && (call.Vers < p.Low || call.Vers > p.High) && (p.Also == nil || !p.Also(call)):
 		outcome = ProgMismatch
+		s.reportOldVersion(call, p)
 	case ok:
 		encodeAccepted(&r.enc, call.XID, Success, 0, 0)
 		if outcome = s.invoke(ctx, p, call, r); outcome == ProgMismatch {

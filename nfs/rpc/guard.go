@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"syscall"
+
+	"bfsd/internal/core/denials"
 )
 
 // Guard decides whom the calls from a socket may name: AUTH_SYS itself proves nothing. A server
@@ -27,7 +29,7 @@ func (s *Server) SetGuard(g Guard) { s.guard = g }
 // authTooWeak is the auth_stat for a call that a guard refuses. Linux reports it as EACCES.
 const authTooWeak AuthStat = 5
 
-var errPrivileged = errors.New("this program does not serve ordinary users of the server's own machine")
+var errPrivileged = &denials.Error{Reason: denials.LocalUser, Why: "this program does not serve ordinary users of the server's own machine"}
 
 // rights is a guard's decision about one socket. The zero value allows everything.
 type rights struct {
@@ -75,7 +77,7 @@ func (s *Server) check(r rights, call *Call) *denial {
 	if refusal == nil {
 		return nil
 	}
-	s.complaints.warn(s.log, "denied a call", "peer", call.Caller(), "prog", call.Prog, "err", refusal)
+	s.reportRefusal(call, refusal)
 	return &denial{xid: call.XID, stat: rejectAuthError, auth: authTooWeak}
 }
 

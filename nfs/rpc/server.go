@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/core/denials"
 	"bfsd/nfs/internal/bufpool"
 	"bfsd/nfs/xdr"
 
@@ -113,11 +114,11 @@ type Server struct {
 	workers    workers
 	datagrams  chan struct{} // one element for each call by UDP in flight
 	complaints complaints
+	denials    *denials.Log
 
-	tls          TLS
-	tlsRecords   uint64 // tlsRecordsMax, except in tests
-	handshakes   handshakes
-	certificates complaints // apart, so that the denials which follow a bad one do not hide it
+	tls        TLS
+	tlsRecords uint64 // tlsRecordsMax, except in tests
+	handshakes handshakes
 }
 
 // NewServer returns a server of programs with different numbers. log defaults to slog.Default().
@@ -129,12 +130,12 @@ func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
 		limits:    limits,
 		common:    semaphore.NewWeighted(int64(limits.Total)),
 		log:       log,
+		denials:   denials.Of(log),
 		sockets:   make(map[io.Closer]func()),
 		conns:     make(map[*conn]struct{}),
 		datagrams: make(chan struct{}, limits.Datagrams),
 
-		tlsRecords:   tlsRecordsMax,
-		certificates: complaints{more: 7}, // several machines may connect at once
+		tlsRecords: tlsRecordsMax,
 	}
 	for _, p := range programs {
 		if _, twice := s.programs[p.Number]; twice {

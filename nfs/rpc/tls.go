@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"bfsd/internal/core/denials"
 )
 
 // TLS makes a server offer RPC with TLS (RFC 9289). Its functions are called concurrently.
@@ -60,7 +62,7 @@ const (
 
 var (
 	errHandshake = errors.New("TLS handshake")
-	errInClear   = errors.New("this server requires TLS: mount with xprtsec=tls or xprtsec=mtls")
+	errInClear   = &denials.Error{Reason: denials.TLS, Why: "this server requires TLS: mount with xprtsec=tls or xprtsec=mtls"}
 )
 
 // isProbe reports whether a call asks for TLS. parseCall has denied it, as a server without TLS
@@ -128,7 +130,9 @@ func (c *conn) beginHandshake(s *sealed) error {
 
 // failHandshake pauses before the connection ends, because Linux connects again at once.
 func (c *conn) failHandshake(err error) {
-	c.srv.complaints.warn(c.srv.log, "closed a connection", "peer", c.nc.RemoteAddr(), "err", err)
+	// The error may be this front end's own, and then its log must show that it lasts.
+	c.srv.denials.Add(denials.TLS)
+	c.srv.complaints.warn(c.srv.log, "closed a connection", "peer", c.nc.RemoteAddr(), "reason", denials.TLS.String(), "err", err)
 	select {
 	case <-time.After(c.srv.limits.Linger / 2):
 	case <-c.reading.Done():
@@ -151,7 +155,8 @@ func (c *conn) identify(state tls.ConnectionState) {
 	h, err := c.srv.tls.Holder(state)
 	if err != nil {
 		c.srv.count(EventCertificate)
-		c.srv.certificates.warn(c.srv.log, "a client's certificate does not count, so only its address does", "peer", c.peer, "err", err)
+		why := "the host's certificate is ignored, so only its address counts: " + err.Error()
+		c.srv.denials.Report(denials.Denial{Reason: denials.Certificate, Host: c.peer.String(), Why: why})
 		return
 	}
 	c.holder.Store(&h)

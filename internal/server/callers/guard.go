@@ -20,6 +20,7 @@ import (
 	"syscall"
 
 	"bfsd/internal/cluster/listen"
+	"bfsd/internal/core/denials"
 	"bfsd/internal/server/groups"
 	"bfsd/nfs/rpc"
 )
@@ -44,9 +45,7 @@ type guard struct {
 	scans  chan struct{} // one element for each scan for a connection, which occupies a thread
 
 	explainUnmapped sync.Once
-
-	mu     sync.Mutex
-	warned map[uint32]bool // users who have named another one
+	denials         *denials.Log
 }
 
 // Guard returns the guard of a front end that listens in a network namespace. Its look-ups of
@@ -66,7 +65,8 @@ func (p Policy) newGuard(ctx context.Context, space listen.Space, lookUp groups.
 		groups: groups.NewCache(ctx, lookUp, log, "only the group nobody"),
 		log:    log,
 		scans:  make(chan struct{}, runtime.GOMAXPROCS(0)),
-		warned: make(map[uint32]bool),
+
+		denials: denials.Of(log),
 	}
 }
 
@@ -105,19 +105,25 @@ func (g *guard) admitOwner(space listen.Space, s sender) (rpc.Confine, error) {
 			g.log.Warn("callers outside this process's user namespace act as nobody, and so do all users of a mount "+
 				"unless its port is below net.ipv4.ip_unprivileged_port_start; keep that setting at 1024", "from", s.from)
 		})
-		return g.confineTo(nobody), nil
+		return g.confineTo(nobody, s.from.Addr()), nil
 	case err != nil:
 		return nil, fmt.Errorf("finding the user of this machine who calls from %v: %w; call this address directly, "+
 			"without address translation, or as root from a port below net.ipv4.ip_unprivileged_port_start", s.from, err)
 	case uid == 0, int(uid) == os.Geteuid(): // these can read the server's key anyway
 		return nil, nil
 	}
-	return g.confineTo(uid), nil
+	return g.confineTo(uid, s.from.Addr()), nil
+}
+
+// errPort omits the port, so that the log takes a host's attempts for repetitions.
+var errPort = &denials.Error{
+	Reason: denials.Port,
+	Why:    "the source port is not reserved, as --reserved-ports demands; mount as root, with the option resvport",
 }
 
 func (g *guard) checkPort(from netip.AddrPort) error {
 	if g.ReservedPorts && from.Port() >= reservedEnd {
-		return fmt.Errorf("port %d is not reserved, as --reserved-ports demands; mount as root, with the option resvport", from.Port())
+		return errPort
 	}
 	return nil
 }
@@ -153,24 +159,19 @@ func (g *guard) owner(space listen.Space, s sender) (uid uint32, err error) {
 	return uid, err
 }
 
-func (g *guard) confineTo(uid uint32) rpc.Confine {
+func (g *guard) confineTo(uid uint32, host netip.Addr) rpc.Confine {
+	// It is made once for the socket, because the calls that report it may succeed.
+	namesOther := denials.Denial{
+		Reason: denials.LocalUser,
+		Host:   host.Unmap().String(),
+		Why:    fmt.Sprintf("a program of user %d on this machine names another user, and acts as its own", uid),
+	}
 	return func(ctx context.Context, claimed rpc.Credential) (rpc.Credential, error) {
 		if claimed.Flavor == rpc.AuthSys && claimed.UID != uid {
-			g.warn(uid, claimed.UID)
+			g.denials.Report(namesOther)
 		}
 		gids, err := g.groups.Of(ctx, uid)
 		return credential(uid, gids, claimed), err
-	}
-}
-
-// warn logs once for each user.
-func (g *guard) warn(uid, claimed uint32) {
-	const usersMax = 1024
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if !g.warned[uid] && len(g.warned) < usersMax {
-		g.warned[uid] = true
-		g.log.Warn("a program on this machine names another user, and acts as its own", "uid", uid, "named", claimed)
 	}
 }
 
