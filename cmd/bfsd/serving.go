@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"bfsd/internal/admin/doctor"
+	"bfsd/internal/admin/supervisor"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/server"
 	"bfsd/internal/server/callers"
@@ -37,6 +39,7 @@ func (f frontendFlags) frontend() server.Frontend {
 	return server.Frontend{
 		Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4, TLS: f.TLS, TLSDir: f.TLSDir,
 		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, ReservedPorts: f.ReservedPorts},
+		Copy:    os.Getenv(supervisor.CopyEnv),
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -25,6 +26,7 @@ type upCmd struct {
 	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: port 12080 on the HOST of --nfs, or the next free port)."`
 	Replicas   int    `placeholder:"N" help:"How many replicas a new cluster gets: 3f+1 to tolerate f faulty ones (4)."`
 	Durability string `placeholder:"memory|os|disk" help:"What an acknowledged write survives: memory (f replicas' loss), os (kill -9 of all), disk (a power cut of all; the default of a new cluster)."`
+	TakeOver   bool   `help:"The directory is a copy that replaces its original: serve the original's mounts."`
 	limitFlags
 	frontendFlags
 }
@@ -57,7 +59,7 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 	}
 	defer local.Close()
 	// The others are in cluster.toml, or only for a new cluster.
-	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files")); err != nil {
+	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files", "take-over"), local.Copy); err != nil {
 		p.log.Warn("advice to start this cluster will lack its flags", "err", err)
 	}
 	return c.serve(p, local)
@@ -66,7 +68,7 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 func (c upCmd) open(p *process) (*supervisor.Cluster, error) {
 	return supervisor.Open(p.ctx, supervisor.Options{
 		Dir: c.Dir, NFS: c.NFS, Status: c.Status, Replicas: c.Replicas, Durability: config.Durability(c.Durability),
-		MaxBytes: uint64(c.MaxBytes), MaxFiles: c.MaxFiles, Frontend: c.frontend(), Log: p.log, LogLevel: p.level, Stderr: p.stderr,
+		MaxBytes: uint64(c.MaxBytes), MaxFiles: c.MaxFiles, TakeOver: c.TakeOver, Frontend: c.frontend(), Log: p.log, LogLevel: p.level, Stderr: p.stderr,
 		Created: func() {
 			c.announceNew(p)
 			fmt.Fprintln(p.stdout, firstScheduleText)
@@ -99,13 +101,17 @@ func (c upCmd) configPath() string { return filepath.Join(c.Dir, "cluster.toml")
 func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	cluster, nfsAddr := local.Config, local.NFS
 	fmt.Fprintf(p.stdout, "%s, durability %s, data in %s\n", groupText(cluster.N(), cluster.F()), cluster.Durability, c.Dir)
+	if local.Copy.Name != "" {
+		fmt.Fprintf(p.stdout, "  This is a copy of %s, so it serves none of that one's mounts. To replace the original, add --take-over.\n",
+			cmp.Or(local.Copy.Of, "a cluster that had another port"))
+	}
 	if local.Here() < cluster.N() {
 		fmt.Fprintf(p.stdout, "  This runs the gateway and %d of the replicas; the others keep their data where they run.\n", local.Here())
 	}
 	if warning := sizing.WarningHere(cluster.Limits.MaxBytes, max(1, local.Here()), cluster.Durability); warning != "" && local.Here() > 0 {
 		fmt.Fprintf(p.stdout, "  WARNING: %s\n", warning)
 	}
-	fmt.Fprintf(p.stdout, "  mount (as root):  %s\n", c.mountCommand(nfsAddr, supervisor.ServesStandard(p.ctx, nfsAddr)))
+	fmt.Fprintf(p.stdout, "  mount (as root):  %s\n", c.mountCommand(nfsAddr, local.ServesStandard))
 	uid, _ := supervisor.User()
 	switch {
 	case !local.ServesRoot:

@@ -28,10 +28,11 @@ func (f Frontend) standard(ctx context.Context, open Listen, cluster *config.Clu
 }
 
 // standardAddress is addr with the standard port. It is "" if addr has that port itself, if a
-// replica will need it, or if the front end serves no version 4. cluster may be nil.
+// replica will need it, if the front end serves no version 4, or if it serves a copy: the original's
+// mounts may use that port. cluster may be nil.
 func (f Frontend) standardAddress(cluster *config.Cluster, addr string) string {
 	host, port, err := net.SplitHostPort(addr)
-	if err != nil || port == StandardPort || f.Kind == FrontendLibrary || cluster != nil && usesStandard(cluster) {
+	if err != nil || port == StandardPort || f.Kind == FrontendLibrary || f.Copy != "" || (cluster != nil && usesStandard(cluster)) {
 		return ""
 	}
 	return net.JoinHostPort(host, StandardPort)

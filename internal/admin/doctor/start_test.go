@@ -31,7 +31,7 @@ func TestTheCommandToStartReplicasIsTheOneThatRanThem(t *testing.T) {
 	expect(howToStart(path, nil), unknown)
 
 	place := clusterdir.DefaultPlace(cluster, path, 2)
-	kit.Must(t, clusterdir.RecordUp(dir, []string{"--nfs=127.0.0.2:2049"}), place.Record(nil))
+	kit.Must(t, clusterdir.RecordUp(dir, []string{"--nfs=127.0.0.2:2049"}, clusterdir.Copy{}), place.Record(nil))
 	expect(howToStart(path, nil), "bfsd up --dir "+dir+" --nfs=127.0.0.2:2049")
 	expect(howToStart(path, []uint32{0}), "--id 2 --key "+place.KeyFile+" --dir "+place.Dir+"\n")
 

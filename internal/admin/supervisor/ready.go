@@ -13,6 +13,7 @@ import (
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/cluster/listen"
 	"bfsd/internal/server"
 	"bfsd/nfs/mount"
 	"bfsd/nfs/rpc"
@@ -65,8 +66,16 @@ func awaitFrontEnds(ctx context.Context, cluster *config.Cluster, replicas []*cl
 	}
 }
 
-// ServesStandard reports whether the server at addr also serves the standard port of that address.
-func ServesStandard(ctx context.Context, addr string) bool {
+// isStandardFree reports whether nobody listens at the standard port of an address's host.
+func isStandardFree(ctx context.Context, addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	probe, err := listen.TCP(ctx, "NFS at the standard port", net.JoinHostPort(host, server.StandardPort))
+	return err == nil && probe.Close() == nil
+}
+
+// servesStandard reports whether the standard port of an address has the same files. A copy that an
+// earlier release runs has them, too, so the port must have been free before.
+func servesStandard(ctx context.Context, addr string) bool {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || port == server.StandardPort {
 		return err == nil

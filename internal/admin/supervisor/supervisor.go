@@ -35,6 +35,7 @@ type Options struct {
 	Durability config.Durability // "": as the cluster has, or the default
 	MaxBytes   uint64            // of a new cluster; 0: what fits the machine
 	MaxFiles   uint64
+	TakeOver   bool // the directory counts as an original, even if it is a copy
 	Frontend   server.Frontend
 	LogLevel   slog.Level // of the processes
 
@@ -51,7 +52,10 @@ type Cluster struct {
 
 	Config *config.Cluster // in the epoch in which Open has found it
 
-	ServesRoot bool // Start has found that the gateway lets this machine mount /
+	Copy clusterdir.Copy // as Open has found it
+
+	ServesRoot     bool // Start has found that the gateway lets this machine mount /
+	ServesStandard bool // and that it also serves server.StandardPort
 
 	file   *config.Cluster
 	epochs *follow.Keeper
@@ -102,6 +106,9 @@ func (c *Cluster) prepare(ctx context.Context, host string) error {
 		probe.Close()
 		return err
 	}
+	if !c.TakeOver {
+		c.Copy = clusterdir.FindCopy(c.Dir, c.file, c.NFS)
+	}
 	if err := probe.Close(); err != nil {
 		return fmt.Errorf("releasing %s for the gateway: %w", c.NFS, err)
 	}
@@ -146,6 +153,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	if gateway == "" { // a new one needs running replicas
 		return ErrNoGateway
 	}
+	standardWasFree := isStandardFree(ctx, c.NFS)
 	if err := c.start("the gateway", clusterdir.Home{Dir: gateway}, "gateway", "--config="+c.configPath(), "--key="+filepath.Join(gateway, "key"), "--nfs", c.NFS, "--status", c.Status, "--rpcbind", c.Frontend.Rpcbind); err != nil {
 		return err
 	}
@@ -157,6 +165,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 		c.Log.Warn("the root directory still belongs to root: giving it to this user failed", "err", err)
 	}
 	c.ServesRoot = !isRefusal(FirstCall(ctx, c.NFS))
+	c.ServesStandard = standardWasFree && servesStandard(ctx, c.NFS)
 	awaitFrontEnds(ctx, c.Config, c.running[:len(c.own)])
 	return nil
 }

@@ -23,6 +23,10 @@ import (
 type started struct {
 	Flags []string `json:"flags,omitempty"` // each --NAME=VALUE; without those that name the paths below
 
+	// Only for bfsd up.
+	Place string `json:"place,omitempty"` // the absolute path of the cluster's directory
+	Copy  Copy   `json:"copy,omitzero"`
+
 	// Only for a replica.
 	Dir     string         `json:"dir,omitempty"`      // its data directory: absolute, or "." beside the key
 	Disk    string         `json:"disk,omitempty"`     // the mount point above its store; "": it had no store
@@ -94,9 +98,10 @@ func userName(uid uint32) string {
 // upStarted is the record of bfsd up, beside cluster.toml.
 const upStarted = "started-up"
 
-// RecordUp notes the flags with which bfsd up runs the cluster in a directory, for UpCommand.
-func RecordUp(dir string, flags []string) error {
-	if err := (started{Flags: flags}).write(filepath.Join(dir, upStarted)); err != nil {
+// RecordUp notes the flags with which bfsd up runs the cluster in a directory, for UpCommand, and
+// what FindCopy has found.
+func RecordUp(dir string, flags []string, found Copy) error {
+	if err := (started{Flags: flags, Place: dir, Copy: found}).write(filepath.Join(dir, upStarted)); err != nil {
 		return fmt.Errorf("recording how the cluster was started: %w", err)
 	}
 	return nil

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
+	"bfsd/nfs/nfs3"
+)
+
+// A client of the original keeps its handle while the original, its copy and a moved directory take turns.
+func TestOnlyTheOriginalServesItsMounts(t *testing.T) {
+	tier.Check(t)
+	s, top := harness.Local(t), t.TempDir()
+	original, copied, moved := filepath.Join(top, "original"), filepath.Join(top, "copy"), filepath.Join(top, "moved")
+	up, addr := harness.StartUp(s, original)
+	root, _ := s.MountLibrary(addr)
+	up.Stop()
+	kit.Output(t, exec.Command("cp", "-a", original, copied))
+
+	serves := func(dir string, want bool, flags ...string) {
+		t.Helper()
+		up, addr := harness.StartUp(s, dir, flags...)
+		defer up.Stop()
+		_, err := s.Library(addr).GetAttr(t.Context(), root)
+		if stale := isStatus(err, nfs3.ErrStale) || isStatus(err, nfs3.ErrBadHandle); stale == want || (!stale && err != nil) {
+			t.Errorf("%s answers the original's handle with %v", dir, err)
+		}
+		said := up.Output.String()
+		if strings.Contains(said, "This is a copy of "+original) == want || (!want && !strings.Contains(said, "-o port=")) {
+			t.Errorf("%s says:\n%s", dir, said)
+		}
+	}
+	serves(copied, false)
+	serves(original, true)
+	kit.Must(t, os.Rename(original, moved))
+	serves(copied, false)
+	serves(moved, true)
+	serves(copied, true, "--take-over")
+	serves(copied, true)
+}
