@@ -25,7 +25,7 @@ import (
 
 type logCmd struct {
 	Path     string   `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only this file or tree, by its path in the cluster, such as /home/ann."`
-	Since    string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30'."`
+	Since    string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30 UTC'."`
 	Until    string   `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
 	User     []string `sep:"none" nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine. Repeat it for several."`
 	FrontEnd []string `aliases:"gateway" sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
@@ -224,7 +224,7 @@ func printJSONLine(w io.Writer, v any) error {
 }
 
 // logLine has fixed widths, because a terminal.Table would hold back millions of rows.
-const logLine = "%-19s  %-10s  %-15s  %-5s  %-11s  %s\n"
+const logLine = "%-24s  %-10s  %-15s  %-5s  %-11s  %s\n"
 
 func printLogHeadings(w *bufio.Writer) {
 	fmt.Fprintf(w, logLine, "TIME", "GATEWAY", "MACHINE", "USER", "CHANGE", "PATH")
@@ -271,7 +271,7 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 	if e.Uncertain {
 		what += " (uncertain)"
 	}
-	_, err := fmt.Fprintf(w, logLine, when.Format(time.DateTime), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
+	_, err := fmt.Fprintf(w, logLine, terminal.Time(when), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
 	return err
 }
 

@@ -86,7 +86,7 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead,
 			t.Gateway += "(removed)"
 		}
 		table.Row(shownText(t.Gateway), shownPath(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
-			t.Kinds["renamed"], t.Kinds["removed"]+t.Kinds["replaced"], t.First.Format(time.DateTime), t.Last.Format(time.DateTime), cmp.Or(t.Snapshot, "(none)"))
+			t.Kinds["renamed"], t.Kinds["removed"]+t.Kinds["replaced"], terminal.Time(t.First), terminal.Time(t.Last), cmp.Or(t.Snapshot, "(none)"))
 	}
 	if asJSON {
 		return err

@@ -96,5 +96,5 @@ func (r backupReport) print(p *process) {
 		health = fmt.Sprintf("DAMAGED: it has zeros for %s that the replica's disk had lost", terminal.Size(r.LostBytes))
 	}
 	fmt.Fprintf(p.stdout, "%s: %s; cluster %s, checkpoint %d, taken %s; %s, %s of files and snapshots\n  root %s\n  %s\n",
-		r.Archive, health, r.Cluster, r.Checkpoint, r.Taken.Local().Format(time.DateTime), terminal.Count(r.Inodes, "inode"), terminal.Size(r.Bytes), r.Root, r.Signatures)
+		r.Archive, health, r.Cluster, r.Checkpoint, terminal.Time(r.Taken), terminal.Count(r.Inodes, "inode"), terminal.Size(r.Bytes), r.Root, r.Signatures)
 }

@@ -29,7 +29,7 @@ func (p *process) watch(interval time.Duration, inPlace bool, render func(*bytes
 	for {
 		var out bytes.Buffer
 		if inPlace {
-			fmt.Fprintf(&out, "%s%s, every %v; Ctrl-C ends this\n\n", clearScreen, time.Now().Format(time.TimeOnly), interval)
+			fmt.Fprintf(&out, "%s%s, every %v; Ctrl-C ends this\n\n", clearScreen, time.Now().Format(time.TimeOnly+" MST"), interval)
 		}
 		err := render(&out)
 		select {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/resolve"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/fsop"
@@ -146,7 +147,7 @@ func (x *examination) expiry(about string, chain []*x509.Certificate, advice str
 	case end.Sub(now) < certs.Warning:
 		x.find(Warning, about, advice, "its certificate expires at %s", end.Format(time.RFC3339))
 	case strings.HasPrefix(about, "TLS"): // machines may be many
-		x.ok(about, "its certificate lasts until %s", end.Format(time.DateOnly))
+		x.ok(about, "its certificate lasts until %s", terminal.Time(end))
 	}
 }
 

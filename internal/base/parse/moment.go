@@ -7,10 +7,13 @@ import (
 )
 
 // Moment reads a time, such as 2h (ago), 14:30 (the last one), yesterday or 2027-01-31 14:30:05,
-// in now's zone unless it has one. It returns the first and the last instant that the text means.
+// in now's zone unless it has one, or the name of a scheduled snapshot. It returns the first and the last instant that the text means.
 func Moment(text string, now time.Time) (first, last time.Time, err error) {
 	if ago, err := Duration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-ago), now.Add(-ago), nil
+	}
+	if t, err := time.Parse("2006-01-02-1504", text); err == nil {
+		text = t.Format("2006-01-02 15:04 UTC")
 	}
 	day := "today "
 	if laterToday(text, now) {
@@ -21,7 +24,7 @@ func Moment(text string, now time.Time) (first, last time.Time, err error) {
 			return first, last, nil
 		}
 	}
-	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, yesterday, 2027-01-31 or '2027-01-31 14:30'", text)
+	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, yesterday, 2027-01-31 or '2027-01-31 14:30', perhaps followed by UTC, +0100 or this machine's zone", text)
 }
 
 // Until reads the end of a span that begins with since, which may be empty. A time of day is
@@ -41,13 +44,14 @@ func laterToday(clock string, now time.Time) bool {
 
 // dated is Moment for a text that begins with a day.
 func dated(text string, now time.Time) (first, last time.Time, ok bool) {
+	text, zone := cutZone(text, now)
+	now = now.In(zone)
 	text = strings.Replace(text, "today", now.Format(time.DateOnly), 1)
 	text = strings.Replace(text, "yesterday", now.AddDate(0, 0, -1).Format(time.DateOnly), 1)
-	text = strings.TrimSuffix(text, now.Format(" MST"))
 	if len(text) > len(time.DateOnly) && text[len(time.DateOnly)] == 'T' {
 		text = strings.Replace(text, "T", " ", 1)
 	}
-	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second, " 15:04:05Z07:00": time.Second, " 15:04:05 -0700": time.Second} {
+	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second, " 15:04:05Z07:00": time.Second} {
 		layout := time.DateOnly + clock
 		t, err := time.ParseInLocation(layout, text, now.Location())
 		switch {
@@ -61,6 +65,35 @@ func dated(text string, now time.Time) (first, last time.Time, ok bool) {
 		return twin(t, layout, -1), twin(t, layout, 1).Add(length - 1), true
 	}
 	return first, last, false
+}
+
+// cutZone takes a zone off the end of a text: UTC, an offset, or an abbreviation that now's zone has in
+// either season. Other abbreviations are ambiguous. Without a zone it returns now's.
+func cutZone(text string, now time.Time) (rest string, zone *time.Location) {
+	space := strings.LastIndexByte(text, ' ')
+	if space < 0 {
+		return text, now.Location()
+	}
+	rest, name := text[:space], text[space+1:]
+	if name == "UTC" || name == "GMT" {
+		return rest, time.UTC
+	}
+	for _, layout := range []string{"-07", "-0700", "Z07:00"} {
+		if t, err := time.Parse(layout, name); err == nil {
+			_, offset := t.Zone()
+			return rest, time.FixedZone(name, offset)
+		}
+	}
+	day, err := time.Parse(time.DateOnly, rest[:min(len(rest), len(time.DateOnly))])
+	if err != nil {
+		day = now
+	}
+	for _, days := range []int{-1, 2, -182, 182} { // an abbreviation may have had other offsets in other years
+		if then, offset := day.AddDate(0, 0, days).In(now.Location()).Zone(); then == name {
+			return rest, time.FixedZone(name, offset)
+		}
+	}
+	return text, now.Location()
 }
 
 // twin returns the instant that reads as t by the clocks of so many days later; t if there is none.

@@ -3,6 +3,7 @@ package parse
 import (
 	"testing"
 	"time"
+	_ "time/tzdata"
 )
 
 func TestMoments(t *testing.T) {
@@ -12,6 +13,7 @@ func TestMoments(t *testing.T) {
 		"2027-01-05": "05 00:00:00 24h0m0s", "2027-01-05 14:30": "05 14:30:00 1m0s", "2027-01-05 14:30:05 CET": "05 14:30:05 1s",
 		"today": "31 00:00:00 24h0m0s", "yesterday": "30 00:00:00 24h0m0s", "yesterday 8:30": "30 08:30:00 1m0s",
 		"2027-01-05 14:30:05.25 +0000": "05 15:30:05 1ns",
+		"2027-01-05-1400": "05 15:00:00 1m0s", "7:30 UTC": "31 08:30:00 1m0s", "8:30 UTC": "30 09:30:00 1m0s", "8:30:05 CET": "31 08:30:05 1s",
 		"2027-01-05T14:30:05.25Z":      "05 15:30:05 1ns",
 		"":                             "", "5": "", "25:00": "", "-2h": "", "9999-01-01": "", "2027-01-05 14:30:05 PST": "",
 	} {
@@ -31,6 +33,27 @@ func TestUntilATimeThatIsStillToCome(t *testing.T) {
 		got, err := Until("18:00", since, noon)
 		if err != nil || got.Format("02 15:04") != want {
 			t.Errorf("since %q it is %v, want %s: %v", since, got, want, err)
+		}
+	}
+}
+
+// Each printed time means its own second, also in the hour that repeats, and whatever the season is now.
+func TestEveryPrintedTimeIsAccepted(t *testing.T) {
+	for _, name := range []string{"Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Asia/Kathmandu", "America/Sao_Paulo", "Europe/Dublin", "UTC"} {
+		zone, err := time.LoadLocation(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		now := time.Date(2027, 1, 31, 9, 0, 0, 0, zone)
+		for at := now.AddDate(-1, 0, 0); at.Before(now); at = at.Add(43 * time.Minute) {
+			if began, ends := at.ZoneBounds(); at.Sub(began) > 26*time.Hour && (ends.IsZero() || ends.Sub(at) > 52*time.Hour) {
+				at = at.Add(25 * time.Hour) // only the days of a change need every hour
+			}
+			for _, text := range []string{at.Format(time.DateTime + " MST"), at.UTC().Format(time.DateTime + " MST"), at.Format(time.RFC3339)} {
+				if first, last, err := Moment(text, now); err != nil || !first.Equal(at) || last.Sub(first) >= time.Second {
+					t.Fatalf("in %s, %q is %v to %v: %v", name, text, first, last, err)
+				}
+			}
 		}
 	}
 }
