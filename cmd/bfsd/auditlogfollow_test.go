@@ -283,3 +283,14 @@ func TestAuditPolicyAsksOnlyBeforeALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestTheCursorFileWinsOverTheFlagOnceItHasAPosition(t *testing.T) {
+	const earlier, later = "ago4hvoqz3goj6yyaaaaaae46cdw2", "agyzv2nh3pgoj6yyaaajjv4t24gabvusr2ja"
+	flags := followFlags{AfterCursor: earlier, CursorFile: filepath.Join(t.TempDir(), "cursor")}
+	for _, step := range []struct{ saved, want string }{{"", earlier}, {later + "\n", later}} {
+		kit.Write(t, flags.CursorFile, step.saved, 0o644)
+		if cursor, err := flags.startCursor(); err != nil || cursorText(cursor) != step.want {
+			t.Errorf("with %q in the file, it resumes after %q: %v", step.saved, cursorText(cursor), err)
+		}
+	}
+}

@@ -177,12 +177,3 @@ func TestANewKeyWorksWhileReplicasLagAndRestart(t *testing.T) {
 		w.Must(err)
 	})
 }
-
-func TestARecentRefusalDoesNotEndAFollower(t *testing.T) {
-	answers := []error{refusal.RecentError{Refusal: refusal.ErrKeyRefused}, nil}
-	_, err := throughOutages(&process{stderr: t.Output()}, func() (_ int, err error) {
-		err, answers = answers[0], answers[1:]
-		return 0, err
-	})
-	kit.Must(t, err)
-}

@@ -20,6 +20,10 @@ func (t *Table) repeats(r *fsop.Record, s source) bool {
 	if r.Change < fsop.Wrote || r.Change > fsop.Attributes {
 		return false
 	}
+	// A follower finds shared records by the ctime, which a directory's entries change, too.
+	if t.State.Rules >= fsop.RulesOwnRecords && (r.Type != fsop.TypeRegular || r.Change == fsop.Permissions) {
+		return false
+	}
 	since := r.Time - fsop.Minute
 	if l := t.State.Snapshots.Newest(); l != nil && l.Taken <= r.Time {
 		since = max(since, l.Taken)

@@ -46,7 +46,10 @@ func (files recentFiles) note(e *Entry, wanted, shown bool, done uint64) {
 	if merges {
 		f.standFor(e)
 	}
-	f.ctime = e.Time
+	// A hard link that comes or goes elsewhere is not shown, and its ctime may hide a merged change.
+	if hides := wanted && !shown && f.shown && e.Change < fsop.Wrote; !hides {
+		f.ctime = e.Time
+	}
 	f.last = e.Number
 	f.shown = f.shown || shown
 	if e.Change == fsop.Wrote {

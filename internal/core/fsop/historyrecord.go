@@ -95,3 +95,7 @@ func CutRecord[S string | []byte](r *Record, s S) (texts RecordTexts[S], rest S,
 	}
 	return RecordTexts[S]{s[:name], s[name:to], s[to:end]}, s[end:], true
 }
+
+// RulesOwnRecords is the version from which only a regular file's changes share a record, and no change
+// of permissions does. Caches are not concerned.
+const RulesOwnRecords Rules = 10
