@@ -15,7 +15,7 @@ import (
 type backupCreateCmd struct {
 	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete, and is compressed if its name ends in .gz or .zst."`
-	Force    bool          `help:"Overwrite FILE if it exists."`
+	Force    bool          `help:"Overwrite FILE if it exists. If it is a symbolic link of yours or of root, overwrite its target."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
 	Mirror   string        `placeholder:"DIR" nonempty:"" help:"Back up the state in this directory of bfsd mirror. That needs no cluster, cluster.toml or key."`
@@ -44,6 +44,9 @@ Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror 
 func (c backupCreateCmd) Run(p *process) error {
 	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil || c.Dir != "") {
 		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with none of --newest, --stopped and --dir"))
+	}
+	if c.Output == "-" && isTerminal(p.stdout) {
+		return exit.With(exit.Usage, errors.New("--output - would write the archive to this terminal: redirect standard output, or name a file"))
 	}
 	done, err := dump.Export{
 		Mirror: c.Mirror, Trust: c.Trust,

@@ -20,9 +20,14 @@ import (
 // WriteFile makes a file that only this user can read, compressed as its name says, and returns its
 // size. The file gets that name once it is complete and durable.
 func WriteFile(ctx context.Context, path string, write func(io.Writer) error) (size uint64, err error) {
+	return writeFileAs(ctx, path, path, write)
+}
+
+// writeFileAs is WriteFile with the compression that another name asks for.
+func writeFileAs(ctx context.Context, path, name string, write func(io.Writer) error) (size uint64, err error) {
 	count := counter{ctx: ctx}
 	partial := path + ".partial"
-	err = writeSecret(ctx, partial, func(w io.Writer) error { return backup.Compress(io.MultiWriter(w, &count), path, write) })
+	err = writeSecret(ctx, partial, func(w io.Writer) error { return backup.Compress(io.MultiWriter(w, &count), name, write) })
 	if errors.Is(err, errReplaced) {
 		return 0, fmt.Errorf("%s was replaced during the backup, by another bfsd backup create with the same --output; choose another name", partial)
 	}
