@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -61,7 +62,7 @@ func (c backupRestoreCmd) Run(p *process) error {
 		Dir: c.Dir, Hosts: c.Hosts, Port: c.Port, Listen: c.Listen, Gateways: c.Gateways, Backups: c.Backups, Operators: c.Operators,
 		NFSClients: c.NFSClients, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Seal: c.Seal,
 	}
-	if err := flags.checkRestore(); err != nil {
+	if err := flags.checkRestore(uint64(c.MaxBytes), c.MaxFiles); err != nil {
 		return err
 	}
 	job := dump.Import{Archive: c.Archive, Trust: c.Trust, Dir: c.Dir, Tell: p.tell}
@@ -84,15 +85,13 @@ func (c backupRestoreCmd) Run(p *process) error {
 	for _, note := range notes {
 		fmt.Fprintf(p.stdout, "  %s\n", terminal.Visible(note))
 	}
-	if !onlyHere(cluster) {
-		fmt.Fprintf(p.stdout, "  without bfsd deploy, copy %s to each replica's machine too, beside cluster.toml; it can be deleted once the replica has started\n", terminal.Quote(filepath.Join(c.Dir, "genesis")))
-	}
 	offerDeploy(p, cluster, "\nNext, start the replicas as services (on the old cluster's machines, add --restore)", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
 	return nil
 }
 
-// checkRestore finds wrong flags before the archive is read, which may take hours.
-func (c clusterFlags) checkRestore() error {
+// checkRestore finds wrong flags before the archive is read, which may take hours. A limit of 0
+// stands for that of the backup.
+func (c clusterFlags) checkRestore(maxBytes, maxFiles uint64) error {
 	if c.Dir == "" || len(c.Hosts) == 0 {
 		return exit.With(exit.Usage, errors.New("--dir and --hosts are missing: where to write the new cluster, and its machines; bfsd backup verify needs neither"))
 	}
@@ -103,6 +102,9 @@ func (c clusterFlags) checkRestore() error {
 	if _, _, err := plan.Passphrases(); err != nil {
 		return err
 	}
-	_, _, err := config.Generate(plan.Options(config.Limits{}))
+	limits := config.DefaultLimits()
+	limits.MaxBytes = cmp.Or(maxBytes, limits.MaxBytes)
+	limits.MaxInodes = cmp.Or(maxFiles, limits.MaxInodes)
+	_, _, err := config.Generate(plan.Options(limits))
 	return err
 }

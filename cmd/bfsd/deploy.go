@@ -60,7 +60,7 @@ func (c deployCmd) Run(p *process) error {
 	}
 	var findings []doctor.Finding
 	err = rollout.AccessFiles(p.ctx, "the cluster directory", c.Timeout+examineTime, func() (err error) {
-		findings, err = doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second})
+		findings, err = doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second, ExcuseReplaced: !whole})
 		return err
 	})
 	if err != nil {

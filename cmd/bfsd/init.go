@@ -46,7 +46,9 @@ To do that by hand, copy cluster.toml and only its own directory to each machine
 
   bfsd replica --config cluster.toml --id I
   bfsd gateway --config cluster.toml --key gateway-100/key --nfs 127.0.0.1:12049
-  bfsd backup create --config cluster.toml --key backup-101/key --output FILE`
+  bfsd backup create --config cluster.toml --key backup-101/key --output FILE
+
+Add --passphrase-file FILE for an encrypted key. The replicas of a restored cluster also need DIR/genesis beside cluster.toml, until they have started.`
 }
 
 func (c initCmd) Run(p *process) error {
@@ -79,7 +81,7 @@ func groupText(n, f int) string {
 	return fmt.Sprintf("%s (%d may be faulty)", terminal.Count(n, "replica"), f)
 }
 
-// printMembers prints how to start the new cluster.
+// printMembers describes the new cluster.
 func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	fmt.Fprintf(p.stdout, "%s: %s, durability %s\n", filepath.Join(c.Dir, "cluster.toml"), groupText(cluster.N(), cluster.F()), cluster.Durability)
 	size, most := cluster.Limits.MaxBytes, clusterdir.Plan(c).MostOnOneHost()
@@ -90,13 +92,22 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 	if !onlyHere(cluster) && slices.ContainsFunc(c.Hosts, listen.IsLoopback) {
 		fmt.Fprintln(p.stdout, "  WARNING: --hosts has a loopback address, at which the other machines cannot reach its replica: name that machine as they know it")
 	}
-	// Each command works as printed, here and wherever its files are copied to the same paths.
-	file := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))
-	if onlyHere(cluster) && c.PassphraseFile == "" {
-		fmt.Fprintf(p.stdout, "  %s up --dir %s runs the whole cluster on this machine. Or start each member:\n", terminal.OwnName(), terminal.Quote(c.Dir))
+	if onlyHere(cluster) {
+		c.printStartCommands(p, cluster)
+	} else {
+		fmt.Fprintln(p.stdout, "  For machines without systemd or ssh, see: bfsd init --help")
 	}
-	if !onlyHere(cluster) {
-		fmt.Fprintln(p.stdout, "  To start members by hand instead of as services, copy cluster.toml and each one's directory to the same paths on its machine:")
+	if len(cluster.Exports) > 0 && len(c.NFSClients) == 0 {
+		fmt.Fprintln(p.stdout, "  Only the gateways can use the files. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")
+	}
+}
+
+// printStartCommands is for a cluster on loopback, which bfsd deploy cannot install. Each command
+// works as printed.
+func (c clusterFlags) printStartCommands(p *process, cluster *config.Cluster) {
+	file := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))
+	if c.PassphraseFile == "" {
+		fmt.Fprintf(p.stdout, "  %s up --dir %s runs the whole cluster on this machine. Or start each member:\n", terminal.OwnName(), terminal.Quote(c.Dir))
 	}
 	for _, r := range cluster.Replicas {
 		home := clusterdir.Replica(c.Dir, r.ID)
@@ -114,9 +125,6 @@ func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
 		default:
 			fmt.Fprintf(p.stdout, "  gateway %-15s bfsd gateway --config %s --key %s --nfs HOST:PORT\n", g.Name, file, key)
 		}
-	}
-	if len(cluster.Exports) > 0 && len(c.NFSClients) == 0 {
-		fmt.Fprintln(p.stdout, "  Only the gateways can use the files. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")
 	}
 }
 

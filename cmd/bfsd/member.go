@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 
 	"bfsd/internal/admin/membership"
 	"bfsd/internal/admin/operator"
@@ -31,6 +30,10 @@ func (memberCmd) Help() string {
 
   bfsd member replace 2 --host e.example
 
+bfsd deploy starts the new replicas. To start one by hand, copy cluster.toml and the directory with its join key to its machine, and run this there, with --passphrase-file FILE if that key is encrypted:
+
+  bfsd replica --config cluster.toml --id I
+
 You can interrupt a command at any time. The same command then goes on with the same change.`
 }
 
@@ -52,6 +55,9 @@ func (c operatorFlags) changeOptions(p *process) membership.Options {
 func (c changeFlags) change(p *process, change membership.Change, passphrase []byte) error {
 	if err := change.Check(); err != nil {
 		return err
+	}
+	if change.Kind == membership.Replace {
+		p.log = membership.ExpectAbsence(p.log, wire.ReplicaID(change.ID))
 	}
 	o, err := c.open(p)
 	if err != nil {
@@ -82,16 +88,16 @@ func effectOf(change membership.Change) string {
 
 func (c changeFlags) instruct(p *process, o *operator.Operator, newcomers []membership.Newcomer) {
 	for _, n := range newcomers {
-		files, flag := fmt.Sprintf("to its machine, beside the directory replica-%d with its join key", n.ID), ""
+		home := fmt.Sprintf("replica-%d on its machine", n.ID)
 		if n.Home != "" {
-			files, flag = fmt.Sprintf("and the directory %s to its machine", terminal.Quote(n.Home)), openingFlag(filepath.Join(n.Home, "key"))
+			home = terminal.Quote(n.Home)
 		}
-		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s, unless it runs with this join key. Copy %s %s, and run there:\n  bfsd replica --config cluster.toml --id %d%s\n",
-			n.ID, n.Peer, terminal.Quote(c.Config), files, n.ID, flag)
+		fmt.Fprintf(p.stdout, "\nStart the new replica %d at %s, unless it runs with the join key in %s\n", n.ID, n.Peer, home)
 		remindOfTLS(p, o, wire.ClientID(n.ID))
 	}
 	if len(newcomers) > 0 {
-		fmt.Fprintf(p.stdout, "\nWith systemd, type this here instead: %s\n\n", deployCommand(c.Config))
+		fmt.Fprintf(p.stdout, "\nTo do that, type here: %s\n", deployCommand(c.Config))
+		fmt.Fprint(p.stdout, "For machines without systemd or ssh, see: bfsd member --help\n\n")
 	}
 }
 

@@ -110,10 +110,15 @@ func TestInitNoticesHostsThatCannotWork(t *testing.T) {
 	for hosts, says := range map[string]string{
 		"10.0.0.256,b,c,d": "want only the name or address of a machine",
 		"localhost,b,c,d":  "WARNING: --hosts has a loopback address",
-		"A,b,c,a":          " a:12053 ",
+		"A,b,c,a":          "WARNING: 2 replicas share a machine",
 	} {
 		if _, out, errs := cliRun(t, "init", "--dir", t.TempDir(), "--hosts", hosts); !strings.Contains(out+errs, says) {
 			t.Errorf("--hosts %s: it does not say %q:\n%s%s", hosts, says, out, errs)
 		}
+	}
+	dir := t.TempDir()
+	cliOK(t, "init", "--dir", dir, "--hosts", "A,b,c,a")
+	if file := kit.Read(t, dir+"/cluster.toml"); !strings.Contains(file, "'a:12053'") {
+		t.Errorf("the second replica of a machine has no ports of its own:\n%s", file)
 	}
 }

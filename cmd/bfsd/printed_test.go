@@ -14,7 +14,7 @@ import (
 // Commands that bfsd prints work in a shell, whatever the directory's name.
 func TestPrintedCommandsQuoteTheirPaths(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "my files")
-	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "a,b,c,d", "--max-bytes", "64MiB")
+	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--max-bytes", "64MiB")
 	if code != exit.OK {
 		t.Fatal(errs)
 	}
@@ -43,6 +43,15 @@ func TestPrintedCommandsQuoteTheirPaths(t *testing.T) {
 		}
 		if err != nil || !found {
 			t.Errorf("a shell does not find the key file in\n%s\n%v, %s", command, err, words)
+		}
+	}
+}
+
+func TestANewClusterOnOtherMachinesHasOneNextStep(t *testing.T) {
+	for _, command := range []string{"init", "backup restore " + unpacked(t, "testdata/backup-1.tar.gz")} {
+		out := typeIn(t, command+" --hosts a,b,c,d --dir "+t.TempDir(), exit.OK, " deploy --config ", " init --help")
+		if strings.Count(out, "--config") != 1 || strings.Contains(out, "genesis") {
+			t.Errorf("bfsd %s says how to start members by hand:\n%s", command, out)
 		}
 	}
 }

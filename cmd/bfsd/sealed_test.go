@@ -35,7 +35,7 @@ func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
 func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
 	tier.Slow(t)
 	dir := filepath.Join(t.TempDir(), "c")
-	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "a,b,c,d", "--seal", passphraseFile(t))
+	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--seal", passphraseFile(t))
 	if code != exit.OK {
 		t.Fatal(errs)
 	}

@@ -125,3 +125,17 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 	}
 	return found
 }
+
+// excused reports whether Options.ExcuseReplaced applies to a replica.
+func (x *examination) excused(s *Report, id int) bool {
+	if !x.ExcuseReplaced || s.Change == nil || s.Replicas[id].Error == "" {
+		return false
+	}
+	return slices.ContainsFunc(s.Change.Newcomers, func(n Newcomer) bool { return int(n.ID) == id })
+}
+
+// onlyExcusedMissing reports whether some replicas are excused, and all others work.
+func (x *examination) onlyExcusedMissing(s *Report) bool {
+	excused := s.where(func(r *Replica) bool { return x.excused(s, int(r.ID)) })
+	return len(excused) > 0 && s.Verdict.Working+len(excused) == len(s.Replicas)
+}

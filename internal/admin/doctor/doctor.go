@@ -61,6 +61,9 @@ type Options struct {
 	PassphraseFile string        // opens sealed keys
 	Timeout        time.Duration // for each answer
 	Build          string        // of this program; "" is not compared
+
+	// ExcuseReplaced leaves out that a replica does not answer, if its replacement is planned.
+	ExcuseReplaced bool
 }
 
 // examination is an examination in progress.

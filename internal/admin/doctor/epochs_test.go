@@ -164,3 +164,24 @@ func TestANewcomerIsReadyOnlyWithARecentState(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyADeadReplicaWithASuccessorIsExcused(t *testing.T) {
+	for _, c := range []struct {
+		replaced      int
+		excuse, wrong bool
+	}{{2, true, false}, {2, false, true}, {1, true, true}} {
+		p := inEpoch(t, 0)
+		plan := make([]observe.Planned, 4)
+		plan[c.replaced] = observe.Planned{Peer: "e:1", New: true}
+		for i := range p.statuses {
+			p.statuses[i].Epoch.Plan = &observe.Plan{Replicas: plan}
+		}
+		p.pages[2].Close()
+		p.peers[2].Close()
+		p.x.ExcuseReplaced = c.excuse
+		p.x.group(t.Context())
+		if p.found(Wrong, "replica 2", "") != c.wrong || !p.found(Warning, "group", "3 of 4") {
+			t.Errorf("%+v: doctor finds %v", c, p.x.findings)
+		}
+	}
+}

@@ -32,7 +32,9 @@ func (x *examination) judge(all Report) {
 	}
 	answering := len(all.where(func(r *Replica) bool { return r.peerErr == nil || r.Up }))
 	for i := range all.Replicas {
-		x.reach(&all, i, startAll(x.Config, answering))
+		if !x.excused(&all, i) {
+			x.reach(&all, i, startAll(x.Config, answering))
+		}
 	}
 	x.findings = append(x.findings, all.lookupFaults()...)
 	if x.idle && all.Replicas[*x.ID].PID != 0 && all.Replicas[*x.ID].Outside == "" {
@@ -69,6 +71,8 @@ func (x *examination) quorum(all Report) {
 		x.find(Wrong, "group", cmp.Or(advice, keepRunning), "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
 	case len(v.Limits) > 0:
 		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
+	case v.Spare == 0 && x.onlyExcusedMissing(&all):
+		x.find(Warning, "group", "Finish the change before another replica fails.", "%s, as many as are needed", work)
 	case v.Spare == 0 && v.Working < x.cluster.N():
 		x.find(Warning, "group", all.missingAdvice(x.cluster), "%s, as many as are needed\n%s", work, reasons)
 	default:

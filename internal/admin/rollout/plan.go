@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
@@ -56,8 +57,7 @@ func (d *deployment) printPlan() {
 		details := replacedUnits(m)
 		if d.hasOurCluster(m) && !shown[m.host.fileDigest] {
 			shown[m.host.fileDigest] = true
-			theirs, ours := entries(m.host.file), entries(d.file)
-			details = slices.Concat(details, onlyIn(theirs, ours, "cluster.toml loses "), onlyIn(ours, theirs, "cluster.toml gains "))
+			details = append(details, fileChanges(m.host.file, d.file)...)
 		}
 		for _, line := range details {
 			fmt.Fprintln(d.Out, "    "+terminal.Printable(line))
@@ -75,6 +75,32 @@ func replacedUnits(m *member) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// fileChanges describes how our cluster.toml differs from a host's. A change of the replicas gives
+// all of them new keys, which take one line.
+func fileChanges(theirs, ours *config.Cluster) (lines []string) {
+	rest := *theirs // theirs, with the changes that lines has named
+	rest.Replicas = slices.Clone(theirs.Replicas)
+	if theirs.Epoch.Number < ours.Epoch.Number {
+		lines = append(lines, fmt.Sprintf("cluster.toml goes from epoch %d to epoch %d", theirs.Epoch.Number, ours.Epoch.Number))
+		rest.Epoch = ours.Epoch
+	}
+	var rekeyed []string
+	for id := range min(theirs.N(), ours.N()) {
+		replica := theirs.Replicas[id]
+		replica.Key = ours.Replicas[id].Key
+		replica.KeyNumber = ours.Replicas[id].KeyNumber
+		if replica == ours.Replicas[id] && replica.Key != theirs.Replicas[id].Key {
+			rekeyed = append(rekeyed, strconv.Itoa(id))
+			rest.Replicas[id] = replica
+		}
+	}
+	if len(rekeyed) > 0 {
+		lines = append(lines, "cluster.toml has a new key for "+terminal.List("replica", rekeyed))
+	}
+	before, after := entries(&rest), entries(ours)
+	return slices.Concat(lines, onlyIn(before, after, "cluster.toml loses "), onlyIn(after, before, "cluster.toml gains "))
 }
 
 // entries returns a line for each setting, member and export of a file.

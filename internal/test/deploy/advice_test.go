@@ -50,7 +50,7 @@ func TestAdviceDoesNoHarm(t *testing.T) {
 
 func (o *obedient) startGateway() {
 	o.t.Helper()
-	o.stopGateway = o.created.command("bfsd gateway --nfs").with("HOST:PORT", o.gateway).start()
+	o.stopGateway = o.help("init").command("bfsd gateway --nfs").start()
 	o.do("mv /root/server.log /root/gateway.log")
 }
 
@@ -63,7 +63,7 @@ func outage(o *obedient) {
 		o.fail("bfsd replica --id 0" + installed).command("systemctl start")
 		o.fail("bfsd up --dir /etc/bfsd --nfs 127.0.0.1:12149").command("systemctl start")
 	}
-	o.created.command("bfsd replica").fail()
+	o.help("init").command("bfsd replica").with("I", "0").fail()
 	o.do("cmp /etc/bfsd/cluster.toml /root/before.toml; ! find /etc/bfsd /root/cluster -name store | grep .")
 	o.help("backup verify").command("bfsd backup create --stopped").and("0 --dir /var/lib/bfsd/replica-0 --output /root/stopped.tar").do()
 	o.do("tar -xOf /root/stopped.tar bfsd-backup/files/home/precious | grep 'the only copy'")
@@ -110,6 +110,7 @@ func foreignStore(o *obedient) {
 
 func firstSteps(o *obedient) {
 	const replica = "bfsd-replica@2"
+	o.created.command("bfsd init --help").obey()
 	o.fail("bfsd stop").command("systemctl stop").with("bfsd-gateway", replica).obey()
 	o.fail("bfsd start").command("systemctl start").with("bfsd-gateway", replica).obey()
 	o.fail("bfsd restart").command("systemctl restart").with("bfsd-gateway", replica).obey()
@@ -197,7 +198,7 @@ func fullRestore(o *obedient) {
 
 func backupAdvice(o *obedient) {
 	const archive = "/root/backup.tar"
-	o.created.command("bfsd backup create --output").with("FILE", archive).obey()
+	o.help("init").command("bfsd backup create --output").with("FILE", archive).obey()
 	o.fail("bfsd verify").command("bfsd backup verify").with("FILE", archive).obey()
 	o.do("mkdir /root/unpacked")
 	o.help("backup create").command("tar").with("FILE", archive, "DIR", "/root/unpacked").obey()
@@ -252,10 +253,10 @@ func limitAdvice(o *obedient) {
 	unlimited.and(limit).obey()
 	examples = o.help("quota")
 	examples.command("bfsd quota set --default --max-bytes --max-files").obey()
-	examples.command("bfsd quota set --max-bytes --user").obey()
-	examples.command("bfsd quota set --export --max-bytes").obey()
-	examples.command("bfsd quota set --max-bytes").with("/projects/x", "/home").obey()
-	examples.command("bfsd quota set --each --max-bytes").with("/volumes", "/home").obey()
+	examples.command("bfsd quota set --max-bytes --max-files --user").obey()
+	examples.command("bfsd quota set --export --max-bytes --max-files").obey()
+	examples.command("bfsd quota set --max-bytes --max-files").with("/projects/x", "/home").obey()
+	examples.command("bfsd quota set --each --max-bytes --max-files").with("/volumes", "/home").obey()
 }
 
 func tlsAdvice(o *obedient) {

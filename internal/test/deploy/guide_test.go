@@ -93,7 +93,7 @@ func TestGuide(t *testing.T) {
 	}
 	// The lab's machines share these files: some twenty, or a hundred.
 	copied := tier.Stretch("/usr/include/linux/netfilter_bridge", "/usr/include/linux/netfilter")
-	l.follow(tree, strings.Join(parts[""], "")) // in one terminal
+	checkNoExcuses(t, l.follow(tree, strings.Join(parts[""], ""))) // in one terminal
 	l.agree(tree, 0, 1, 2, 3)
 	l.sh(laptop, "grep -x 'four of us have this' /mnt/bfsd/hello\numount /mnt/bfsd\nsystemctl stop bfsd-gateway")
 	l.sh(desk, "cp -a "+copied+" /mnt/bfsd/tree && sync")
@@ -140,9 +140,7 @@ func TestGuide(t *testing.T) {
 	l.sh("b.example", "cp /etc/bfsd/replica-1/key first-key")
 	l.hosts["c.example"].die()
 	l.sh(desk, "echo still > /mnt/bfsd/without-c")
-	for _, block := range parts["replace"] {
-		l.operate(tree, block)
-	}
+	l.replaceMachine(tree, parts["replace"])
 	l.agree(tree, 0, 1, 2, 3)
 	l.checkErasedKey()
 	l.follow(tree, "echo >>bin/release/bfsd") // another build
@@ -201,7 +199,8 @@ func (l *lab) set(tree, name, value string) {
 const commandTimeout = 20 * time.Minute
 
 // follow types commands of the guide on the administrator's machine, in the source tree. The first failure ends the test.
-func (l *lab) follow(tree, block string) {
+// It returns their output.
+func (l *lab) follow(tree, block string) string {
 	l.t.Helper()
 	l.t.Logf("$ %s", strings.ReplaceAll(strings.TrimSpace(block), "\n", "\n  "))
 	ctx, cancel := context.WithTimeout(l.t.Context(), commandTimeout)
@@ -209,17 +208,18 @@ func (l *lab) follow(tree, block string) {
 	cmd := l.typed(ctx, tree, block)
 	cmd.WaitDelay = harness.Patience
 	begin := time.Now()
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		l.t.Fatalf("the guide's command fails: %v\n%s\n%s\n%s", err, block, out, l.logs())
-	} else {
-		l.t.Logf("%s(took %.1f s)", out, time.Since(begin).Seconds())
 	}
+	l.t.Logf("%s(took %.1f s)", out, time.Since(begin).Seconds())
+	return string(out)
 }
 
 // operate is follow in the cluster's directory, with the tree's program in the PATH.
-func (l *lab) operate(tree, block string) {
+func (l *lab) operate(tree, block string) string {
 	l.t.Helper()
-	l.follow(tree, elsewhere(l.t)+"\n"+block)
+	return l.follow(tree, elsewhere(l.t)+"\n"+block)
 }
 
 // typed returns a script that runs in the source tree on the administrator's machine.

@@ -97,7 +97,7 @@ func (c *changing) startMembers() {
 }
 
 var (
-	toStart     = regexp.MustCompile(`Start the new replica (\d+) at (\S+), .* Copy \S+ and the directory (\S+) to`)
+	toStart     = regexp.MustCompile(`Start the new replica (\d+) at (\S+), unless it runs with the join key in (\S+)\n`)
 	toSwitchOff = regexp.MustCompile(`The old replica \d+ at (\S+) may be`)
 )
 
