@@ -117,6 +117,10 @@ func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.C
 			"machines, move the replicas to four of them: bfsd member move.")
 		fmt.Fprintln(p.stdout)
 	}
+	deploy := deployCommand(c.Config, g.Name+"=HOST")
+	if g.IsGateway() && !onlyHere(cluster) {
+		fmt.Fprintf(p.stdout, "Next, make it a service, mounted at /mnt/bfsd: %s\n\nOr, to use the key without that service:\n", deploy)
+	}
 	fmt.Fprintf(p.stdout, "1. Copy %s and %s to a directory on its machine.\n2. Run there, in that directory:\n     ",
 		terminal.Quote(c.Config), terminal.Quote(filepath.Join(home, "key")))
 	key := "key" + openingFlag(filepath.Join(home, "key"))
@@ -130,11 +134,8 @@ func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.C
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
 	}
 	fmt.Fprintf(p.stdout, "3. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(home), g.Name)
-	deploy := deployCommand(c.Config, g.Name+"=HOST")
 	if g.Backup {
 		offerDeploy(p, cluster, "\nOr make it a mirror, as a service", deploy)
-	} else if !g.Operator {
-		offerDeploy(p, cluster, "\nOr make it a service, mounted at /mnt/bfsd", deploy)
 	}
 }
 
