@@ -25,6 +25,8 @@ type provoker struct {
 	began   []int64         // by view: when the first correct replica asked for it
 	early   []string        // the terms that have ended too soon
 	terms   int
+
+	tolerances []int64 // of a correct backup, while the provoker leads
 }
 
 func newProvoker(t *testing.T, f int, seed uint64) *provoker {
@@ -135,8 +137,8 @@ func (p *provoker) work(step int) {
 }
 
 // attack runs for a minute and a half, with the moves in a set. It returns the share of that time
-// for which the provoker was the primary, and the highest tolerance at its turns.
-func (p *provoker) attack(set int) (office float64, tolerance int64) {
+// for which the provoker was the primary.
+func (p *provoker) attack(set int) (office float64) {
 	const steps, pause = 4500, 20 * millisecond
 	began, held := p.now, int64(0)
 	for step := range steps {
@@ -151,15 +153,16 @@ func (p *provoker) attack(set int) (office float64, tolerance int64) {
 		p.runFor(pause)
 		if leads {
 			held += p.now - before
-			tolerance = max(tolerance, int64(p.nodes[0].core.pace.Tolerance()))
+			p.tolerances = append(p.tolerances, int64(p.nodes[0].core.pace.Tolerance()))
 		}
 	}
-	return float64(held) / float64(p.now-began), tolerance
+	return float64(held) / float64(p.now-began)
 }
 
 func (p *provoker) mustGainNothing(t *testing.T, set int) {
 	usual := int64(p.nodes[0].core.pace.Tolerance())
-	office, tolerance := p.attack(set)
+	office := p.attack(set)
+	tolerance := slices.Max(append(p.tolerances, 0))
 	t.Logf("%d views end; the provoker leads for %.0f %% of the time, with a tolerance of %d µs", p.view(), 100*office, tolerance/microsecond)
 	if p.terms == 0 && set == 0 {
 		t.Error("the attack ends no term")
@@ -171,7 +174,11 @@ func (p *provoker) mustGainNothing(t *testing.T, set int) {
 
 func TestProvokedTermsRaiseNoTolerance(t *testing.T) {
 	tier.Slow(t)
-	newProvoker(t, 1, 0).mustGainNothing(t, 0)
+	p := newProvoker(t, 1, 0)
+	p.mustGainNothing(t, 0)
+	if first, last := p.tolerances[0], p.tolerances[len(p.tolerances)-1]; last > first*3/2 {
+		t.Errorf("the tolerance is %d µs in the provoker's first turn, and %d µs in its last", first/microsecond, last/microsecond)
+	}
 }
 
 // The search tries each set of moves, at moments that the seed draws. The second tier tries three sets.
