@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,6 +12,7 @@ import (
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs/nfs3"
+	"bfsd/replica/config"
 )
 
 // A client of the original keeps its handle while the original, its copy and a moved directory take turns.
@@ -43,4 +45,29 @@ func TestOnlyTheOriginalServesItsMounts(t *testing.T) {
 	serves(moved, true)
 	serves(copied, true, "--take-over")
 	serves(copied, true)
+}
+
+// Commands and gateways find replicas by the addresses in cluster.toml, and both have the same keys.
+func TestACopyLeavesTheAddressesOfItsOriginal(t *testing.T) {
+	tier.Check(t)
+	s, top := harness.Local(t), t.TempDir()
+	original, copied := filepath.Join(top, "original"), filepath.Join(top, "copy")
+	run := func(dir string) (addresses []string) {
+		t.Helper()
+		up, _ := harness.StartUp(s, dir)
+		up.Stop()
+		cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
+		kit.Must(t, err)
+		for _, r := range cluster.Replicas {
+			addresses = append(addresses, r.Peer, r.NFS, r.Status)
+		}
+		return addresses
+	}
+	taken := run(original)
+	kit.Output(t, exec.Command("cp", "-a", original, copied))
+	for _, address := range run(copied) {
+		if slices.Contains(taken, address) {
+			t.Errorf("the copy listens at the original's %s", address)
+		}
+	}
 }

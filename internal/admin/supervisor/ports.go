@@ -38,6 +38,27 @@ func freeAddresses(ctx context.Context, host string, port, n int) ([]config.Addr
 	return addrs, nil
 }
 
+// copyGap is the distance that a copy keeps if it must avoid its original's ports. It leaves room for status pages.
+const copyGap = 100
+
+// portForCopy returns the port above which a copy's replicas listen: that of its gateway, unless they
+// would then get ports of the original, which may be stopped.
+func portForCopy(original *config.Cluster, port int) int {
+	last, overlaps := 0, false
+	for _, r := range original.Replicas {
+		for _, addr := range []string{r.Peer, r.NFS, r.Status} {
+			_, text, _ := net.SplitHostPort(addr)
+			taken, _ := strconv.Atoi(text)
+			last = max(last, taken)
+			overlaps = overlaps || (port < taken && taken <= port+3*original.N())
+		}
+	}
+	if overlaps {
+		return last + copyGap
+	}
+	return port
+}
+
 // nextFreePort finds a free port on host, from port upwards.
 func nextFreePort(ctx context.Context, host string, port int) (int, error) {
 	for limit := port + portSearch; port < min(limit, 65536); port++ {

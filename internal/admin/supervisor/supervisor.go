@@ -106,9 +106,6 @@ func (c *Cluster) prepare(ctx context.Context, host string) error {
 		probe.Close()
 		return err
 	}
-	if !c.TakeOver {
-		c.Copy = clusterdir.FindCopy(c.Dir, c.file, c.NFS)
-	}
 	if err := probe.Close(); err != nil {
 		return fmt.Errorf("releasing %s for the gateway: %w", c.NFS, err)
 	}

@@ -28,6 +28,12 @@ func FindCopy(dir string, cluster *config.Cluster, nfs string) Copy {
 	return s.Copy
 }
 
+// IsNew reports whether FindCopy has found a copy that has not yet run as this one in a directory.
+func (c Copy) IsNew(dir string) bool {
+	s, _ := readStarted(filepath.Join(dir, upStarted))
+	return c != Copy{} && c != s.Copy
+}
+
 // hadOtherPort reports whether the recorded address has the host of another one, but not its port.
 func (s started) hadOtherPort(nfs string) bool {
 	before := "127.0.0.1:12049"
