@@ -132,6 +132,7 @@ func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.C
 		fmt.Fprintf(p.stdout, "   Commands need no --key there if it is in the subdirectory %s, and no other operator's key is beside it.\n", filepath.Base(home))
 	default:
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
+		fmt.Fprintln(p.stdout, "   Or give the two files to a Go program, which then takes the gateway's place.")
 	}
 	fmt.Fprintf(p.stdout, "3. Delete %s here, unless it is used here: only %s needs its key.\n", terminal.Quote(home), g.Name)
 	if g.Backup {

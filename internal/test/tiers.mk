@@ -192,6 +192,7 @@ hours-deps: long-deps
 # A bare Debian 12. It stays until make clean.
 hours/guide hours/deploy: bin/debian.tar
 bin/debian.tar: | hours-deps
+	@mkdir -p $(@D)
 	mmdebstrap --format=tar --variant=minbase --include=systemd-sysv,libpam-systemd,dbus,e2fsprogs,iproute2,linux-libc-dev,netbase,nfs-common,openssh-server,procps bookworm $@.new
 	@mv $@.new $@
 

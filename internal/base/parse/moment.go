@@ -7,13 +7,15 @@ import (
 )
 
 // Moment reads a time, such as 2h (ago), 14:30 (the last one), yesterday or 2027-01-31 14:30:05,
-// in now's zone unless it has one, or the name of a scheduled snapshot. It returns the first and the last instant that the text means.
+// in now's zone unless it has one, or the time in a snapshot's name. It returns the first and the last instant that the text means.
 func Moment(text string, now time.Time) (first, last time.Time, err error) {
 	if ago, err := Duration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-ago), now.Add(-ago), nil
 	}
-	if t, err := time.Parse("2006-01-02-1504", text); err == nil {
-		text = t.Format("2006-01-02 15:04 UTC")
+	for inName, clock := range map[string]string{"1504": "15:04", "150405": "15:04:05"} {
+		if t, err := time.Parse("2006-01-02-"+inName, text); err == nil {
+			text = t.Format("2006-01-02 " + clock + " UTC")
+		}
 	}
 	day := "today "
 	if laterToday(text, now) {

@@ -257,6 +257,16 @@ func limitAdvice(o *obedient) {
 	examples.command("bfsd quota set --export --max-bytes --max-files").obey()
 	examples.command("bfsd quota set --max-bytes --max-files").with("/projects/x", "/home").obey()
 	examples.command("bfsd quota set --each --max-bytes --max-files").with("/volumes", "/home").obey()
+
+	weak := o.do("bfsd quota set --dir /home --max-bytes 32GiB --max-files none 2>&1")
+	o.await("bfsd doctor | grep 'quota set --max-files'")
+	weak.command("bfsd quota set --max-files").obey()
+	o.await("! bfsd doctor | grep 'quota set --max-files'")
+	o.do("bfsd quota snapshots --off")
+	o.source().command("bfsd quota snapshots --on").with("on%s", "on").obey() // only upgraded clusters get this advice
+	o.do("bfsd snapshot create old-1; bfsd snapshot create new-1")
+	o.source().command("bfsd snapshot delete --up-to").with("%s%s", "old-1").obey()
+	o.do("bfsd snapshot list >/root/left; grep new-1 /root/left; ! grep old-1 /root/left")
 }
 
 func tlsAdvice(o *obedient) {
