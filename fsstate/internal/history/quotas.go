@@ -1,7 +1,7 @@
 package history
 
 import (
-	"fmt"
+	"strconv"
 
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/core/fsop"
@@ -48,7 +48,7 @@ func (t *Table) describeQuota(whose string, maxBytes, maxFiles uint64, zero stri
 		case fsop.Unlimited:
 			return "none"
 		}
-		return fmt.Sprint(most)
+		return strconv.FormatUint(most, 10)
 	}
 	limits := " --max-bytes " + text(maxBytes) + " --max-files " + text(maxFiles)
 	command := "quota set " + whose

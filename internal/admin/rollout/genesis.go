@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"bfsd/internal/base/terminal"
@@ -91,7 +92,7 @@ func (d *deployment) copyGenesis(m *member) error {
 	if err := d.world.sendGenesis(m, from); err != nil {
 		return err
 	}
-	return d.do(m, "accept_genesis", d.genesisName(), fmt.Sprint(d.genesis))
+	return d.do(m, "accept_genesis", d.genesisName(), strconv.FormatUint(d.genesis, 10))
 }
 
 // copyBlock is how many bytes the host writes and syncs at a time. So the file's size tells what has

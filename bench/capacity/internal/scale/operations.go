@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -226,5 +227,5 @@ func (c *cluster) freeHuge(ctx context.Context) error {
 
 // firstQuota makes the replicas count all files.
 func (c *cluster) firstQuota(ctx context.Context) error {
-	return c.run(ctx, "quota", "set", "--default", "--max-bytes", fmt.Sprint(c.shape.Limit()))
+	return c.run(ctx, "quota", "set", "--default", "--max-bytes", strconv.FormatUint(c.shape.Limit(), 10))
 }

@@ -29,21 +29,21 @@ var columns = []struct {
 }
 
 func (o Observation) String() string {
-	line := fmt.Sprintf("%-14s %10s", o.Operation, terminal.Size(o.Bytes))
+	parts := []string{fmt.Sprintf("%-14s %10s", o.Operation, terminal.Size(o.Bytes))}
 	for _, c := range columns {
-		line += fmt.Sprintf("; %s: "+c.format, c.name, c.value(o))
+		parts = append(parts, fmt.Sprintf("%s: "+c.format, c.name, c.value(o)))
 	}
-	return line
+	return strings.Join(parts, "; ")
 }
 
 // printTable prints a row of Markdown for each operation. Of repeated runs it takes the one with the
 // median CPU time.
 func printTable(out io.Writer, seen []Observation) {
-	head := "\n| operation | sizes |"
+	fmt.Fprint(out, "\n| operation | sizes |")
 	for _, c := range columns {
-		head += " " + c.name + " |"
+		fmt.Fprintf(out, " %s |", c.name)
 	}
-	fmt.Fprintf(out, "%s\n%s|\n", head, strings.Repeat("|---", len(columns)+2))
+	fmt.Fprintf(out, "\n%s|\n", strings.Repeat("|---", len(columns)+2))
 	for _, op := range slices.Concat(operations, copies) {
 		row := medians(seen, op.name)
 		if len(row) == 0 {
