@@ -142,7 +142,7 @@ var accessCommands = []accessCommand{
 var otherCommands = []string{
 	"up", "replica", "gateway run", "gateway list", "status", "doctor", "wait", "fsck", "version", "backup create", "backup verify", "mirror", "resize",
 	"snapshot list", "snapshot create", "snapshot diff", "snapshot restore", "snapshot keep", "snapshot delete", "snapshot schedule", "snapshot directory",
-	"audit log", "audit policy", "lock list", "put", "export-policy convert", "export-policy show", "quota show", "member list", "key show", "bench", "plain", "sim",
+	"audit log", "audit policy", "lock list", "put", "export-policy convert", "export-policy show", "quota show", "quota snapshots", "member list", "key show", "bench", "plain", "sim",
 	"deploy", "du", "top", "completion", "machine list", "operator list",
 	"set-aside", "rescue begin", "rescue finish", // a rescue takes effect by restarts: see TestThePageOfRecovery in ../deploy
 }

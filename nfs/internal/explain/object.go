@@ -6,6 +6,7 @@ import (
 
 	"bfsd/internal/core/denials"
 	"bfsd/internal/core/fsop"
+	"bfsd/nfs/internal/order"
 	"bfsd/nfs/rpc"
 )
 
@@ -23,6 +24,11 @@ func (e *Explainer) Object(ctx context.Context, call *rpc.Call, f Failure) {
 	if f.Status != fsop.EACCES && f.Status != fsop.EPERM && f.Status != fsop.EROFS {
 		return
 	}
+	// A refused call needs no rights, so its questions must not keep the file's writers waiting.
+	order.TurnOf(call).Afterwards(func() { e.object(ctx, call, f) })
+}
+
+func (e *Explainer) object(ctx context.Context, call *rpc.Call, f Failure) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Access needs no permission, so only the policy refuses it.

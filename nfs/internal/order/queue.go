@@ -57,6 +57,8 @@ type Turn struct {
 	ended   chan struct{} // nil until blocker returns this turn; set under Queue.mu
 	failed  atomic.Bool   // see FailSuccessors
 	waited  bool          // for another call, and has made no change since
+
+	afterwards func()
 }
 
 // Enter gives a call its turn, or nil if it claims nothing. It does not block, so that
@@ -182,11 +184,28 @@ func (t *Turn) FailSuccessors() {
 	}
 }
 
+// Afterwards lets End run do, when the claims are released. Without a turn, do runs at once.
+// Only the call's own goroutine may use it, and only the last do runs.
+func (t *Turn) Afterwards(do func()) {
+	if t == nil {
+		do()
+		return
+	}
+	t.afterwards = do
+}
+
 // End releases the claims.
 func (t *Turn) End() {
 	if t == nil {
 		return
 	}
+	t.release()
+	if t.afterwards != nil {
+		t.afterwards()
+	}
+}
+
+func (t *Turn) release() {
 	t.endWrite(nil)
 	q := t.queue
 	q.mu.Lock()
