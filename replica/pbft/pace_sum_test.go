@@ -39,28 +39,29 @@ func writeLarge(t *testing.T, calls, oneIn uint64, pause, late int64, to ...int)
 	return took, c.nodes[3].core.view
 }
 
-// Backups do not time large requests. Their timers start when the client repeats one, and run for
-// 500 ms here.
-func TestAPrimaryThatDelaysLargeRequestsIsReplacedOnlyByTheTimer(t *testing.T) {
+// longTerm is the term at the timeout of writeLarge, 500 ms.
+const longTerm = 12 * 500 * millisecond
+
+// The backups' timers start when the client repeats a large request. Shorter waits only use up the term.
+func TestTheTimerOrTheTermEndsTheDelaysOfLargeRequests(t *testing.T) {
 	tier.Slow(t)
 	const bound = longestClientTimeout + 500*millisecond
 	for _, test := range []struct {
 		name        string
+		calls       int64 // after more than 8, the primary fills up to a checkpoint, and is late for that, too
 		pause, late int64
+		lateCalls   int64
 		view        wire.View
 	}{
-		{"200 ms late", 0, 200 * millisecond, 0},
-		{"300 ms late for few requests", 700 * millisecond, 300 * millisecond, 0},
-		{"just within the bound", 0, bound - 50*millisecond, 0},
-		{"just beyond the bound", 0, bound + 50*millisecond, 1},
+		{"200 ms late", 8, 0, 200 * millisecond, 8, 0},
+		{"300 ms late for few requests", 8, 700 * millisecond, 300 * millisecond, 8, 0},
+		{"just within the bound", 3, 0, bound - 50*millisecond, 3, 0},
+		{"just within the bound, for a term", 8, 0, bound - 50*millisecond, 5, 1},
+		{"just beyond the bound", 8, 0, bound + 50*millisecond, 1, 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			const calls = 8 // after more, the primary fills up to a checkpoint, and is late for that, too
-			most := calls * (test.late + millisecond)
-			if test.view > 0 {
-				most = bound + 100*millisecond // only the first call is late
-			}
-			took, view := writeLarge(t, calls, 1, test.pause, test.late, 0, 1, 2, 3)
+			most := test.lateCalls*test.late + test.calls*millisecond + int64(test.view)*50*millisecond
+			took, view := writeLarge(t, uint64(test.calls), 1, test.pause, test.late, 0, 1, 2, 3)
 			if took > most || view != test.view {
 				t.Errorf("the calls take %d ms and end in view %d, want %d ms at most and view %d",
 					took/millisecond, view, most/millisecond, test.view)
@@ -76,10 +77,14 @@ func TestRareDelaysOfLargeRequestsEndNoView(t *testing.T) {
 	}
 }
 
-func TestLargeRequestsThatAvoidThePrimaryEndNoView(t *testing.T) {
+// A faulty client gives its requests to the backups alone. They cannot tell that from a late primary.
+func TestLargeRequestsThatAvoidThePrimaryLeaveItATerm(t *testing.T) {
 	tier.Slow(t)
-	if _, view := writeLarge(t, 100, 1, 0, 0, 1, 2, 3); view != 0 {
-		t.Errorf("the view is %d", view)
+	for _, calls := range []uint64{4, 100} {
+		took, view := writeLarge(t, calls, 1, 0, 0, 1, 2, 3)
+		if int64(view) > took/longTerm {
+			t.Errorf("%d views end in %d ms", view, took/millisecond)
+		}
 	}
 }
 
