@@ -80,7 +80,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 			t.Errorf("%v: exit code %d, and it does not say %q: %s%s", args, code, want, out, errs)
 		}
 	}
-	try("did not answer", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "--member", "100", "--timeout", "2s")
+	try("the replicas refuse the key", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "--member", "100")
 	try("has that number or name", "--config", path, "--member", "7777")
 	try("bfsd init --replace 2", "--config", path, "--member", "2")
 	try("bfsd init --replace 3", "--config", path, "--member", "replica-3")

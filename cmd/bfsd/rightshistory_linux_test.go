@@ -39,7 +39,7 @@ type rightsHistory struct {
 func TestMembersHaveOnlyTheRightsThatTheyWereGiven(t *testing.T) {
 	tier.Check(t)
 	first := tier.Seed(t, tier.Drawn(t))
-	for i := range uint64(tier.Size(t, tier.Daily(2, 6))) {
+	for i := range uint64(tier.Size(t, tier.Stretch(2, 12))) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			h := newRightsHistory(t, first+i)
 			// Each kind of step occurs in each history, and the cheap ones about gateways more often.

@@ -99,7 +99,7 @@ UPGRADES := Upgrade|ANewRule|[^s]Release
 PLATFORMS := RealKubelet|Arm64
 GUIDE := ^TestFirstMount$$|^TestGuide
 # These tests have limits on real time, so they wait for all other parts.
-ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoViewEndsOnAnOverloadedMachine|ASaturatingStream|UpIsMounted
+ALONE := AWaitingLockComesWhenItIsReleased|AReplicaKeepsUpBehindANarrowLink|NoViewEndsOnAnOverloadedMachine|ASaturatingStream|DelaysALargeCopy|UpIsMounted
 hours/alone: | $(filter-out hours/alone,$(filter $(hours),$(MAKECMDGOALS)))
 # The race detector makes these tests slow, and they do one thing at a time. So only the third tier races them.
 SEQUENTIAL := RandomLockHistories|EncodingMatches|EveryWrongBit|WhatMakesALazyRecordDurable|CommandsChangeOnlyWhatTheyName|EveryClusterFileProves

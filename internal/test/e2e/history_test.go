@@ -68,13 +68,13 @@ func TestTheBadNight(t *testing.T) {
 	look := func(name string) string {
 		return desk("touch .; " + strings.NewReplacer("/mnt/bfsd/home/", "", "NAME", name).Replace(blocks[4][1]))
 	}
-	culprit := rowOf(t, types(0), "renamed /home/ann/budget")[2:]
+	culprit := rowOf(t, types(0), "renamed /home/ann/budget")[3:] // after day, time and zone
 	log := types(1, "GATEWAY", culprit[0])
 	if strings.Contains(log, "\033") || !strings.Contains(log, `$'/home/pay\x0a\x1b[2J\xff'`) {
 		t.Errorf("a name is no text in %q", log)
 	}
 	began := rowOf(t, log, "wrote /home/ann/")
-	good := rowOf(t, types(2, "GATEWAY", culprit[0], "TIME", began[0]+" "+began[1]), `laptop\(removed\)`)
+	good := rowOf(t, types(2, "GATEWAY", culprit[0], "TIME", strings.Join(began[:3], " ")), `laptop\(removed\)`)
 	types(3, "NAME", good[len(good)-1])
 	says(t, look(good[len(good)-1]), "figures")
 	undo := undoName.FindString(types(5, "NAME", good[len(good)-1]))

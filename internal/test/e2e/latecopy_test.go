@@ -19,10 +19,10 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// The primary proposes small requests at once, so no sample shows that it is slow.
+// The primary proposes small requests at once, so no sample shows that it is slow. The limits hold on
+// an idle machine: a backup's own stalls do not count against the primary.
 func TestAPrimaryThatDelaysALargeCopyIsReplaced(t *testing.T) {
-	tier.Long(t)
-	takeTurn(t)
+	tier.Hours(t)
 	for late, most := range map[string]time.Duration{"320ms": 15 * time.Second, "150ms": 20 * time.Second} {
 		t.Run(late, func(t *testing.T) {
 			s, dir := harness.NewSite(t), t.TempDir()

@@ -214,7 +214,7 @@ func backupsKeepLists(m *ownMachine) {
 	c.bfsd("fsck --id 3")
 
 	const port = harness.Port + 1000
-	c.Run(append([]string{"import", archive, "--trust", c.config()}, c.Placement(fresh)...)...)
+	c.Run(append([]string{"import", archive, "--trust", c.config(), "--gateways", "site"}, c.Placement(fresh)...)...)
 	harness.StartUp(c.Site, fresh, "--nfs", c.Addr(port), "--status", c.Addr(port+49))
 	sameLists(m.t, "after an import", want, listsIn(c.MountBy(3, m.Guest, port)))
 }

@@ -34,7 +34,7 @@ func TestOneVolumeCannotStopTheOthers(t *testing.T) {
 	run(fmt.Sprintf("sqlite3 %s/db/data %q", first, table))
 	hour := fmt.Sprintf(`
 		cd %[1]s; sqlite3 db/data 'pragma journal_mode = off; update t set b = randomblob(3000)' >/mnt/db 2>&1 &
-		(cd sessions; while touch $(ls | wc -l).$(seq -s " $$." 99); do :; done) >/mnt/sessions 2>&1 &
+		(cd sessions; while touch $(seq -f "$(ls | wc -l).%%g" 99); do :; done) >/mnt/sessions 2>&1 &
 		cd %[2]s/build; rm -f *
 		for i in $(seq 10); do echo "int f$i(void) { return $i; }" >$i.c; gcc -c $i.c; done
 		echo 'int f7(void); int main(void) { return f7() - 7; }' >main.c; gcc main.c *.o; ./a.out
