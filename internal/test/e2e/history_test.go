@@ -112,7 +112,7 @@ func TestTheBadNight(t *testing.T) {
 
 	// Lab's was a second attack. The two newest snapshots before it hold the first one's damage.
 	again := rowOf(t, types(0), "1003 wrote /home/ann/budget")
-	rowOf(t, types(2, "GATEWAY", again[2], "TIME", again[0]+" "+again[1]), `lab.* \(unknown\)`)
+	rowOf(t, types(2, "GATEWAY", again[3], "TIME", strings.Join(again[:3], " ")), `lab.* \(unknown\)`)
 	c.bfsd("snapshot delete", undo)
 	rowOf(t, c.bfsd("log --summary --gateway lab --since", again[0]+"T"+again[1]), `lab.* \(unknown\)`)
 	says(t, look("evening"), "figures")
