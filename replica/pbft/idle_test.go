@@ -3,6 +3,7 @@ package pbft
 import (
 	"testing"
 
+	"bfsd/replica/pbft/internal/pacemaker"
 	"bfsd/replica/wire"
 )
 
@@ -30,6 +31,29 @@ func TestAReplicaIsIdleWhenNothingWaits(t *testing.T) {
 	idle("without a primary", false)
 	c.pass(2000 * millisecond)
 	idle("with the next primary", true)
+}
+
+// Rare ticks would excuse a late primary, and frequent ones double the CPU time of a resting replica.
+func TestALargeRequestKeepsTicksFrequentOnlyWhileItWaits(t *testing.T) {
+	w := newBulkWriter(t)
+	backup := w.nodes[1].core
+	w.runFor(100 * millisecond)
+	if !backup.Idle() {
+		t.Error("a backup is busy after all large requests have executed")
+	}
+	first, second := w.make(0, ""), w.make(1, "")
+	w.request(second, 1)
+	w.request(first, w.all()...)
+	w.await(first)
+	if !backup.pace.MayAwaitLarge(pacemaker.At(backup.now)) {
+		t.Error("one request's end has hidden another that waits")
+	}
+	w.request(second, w.all()...)
+	w.await(second)
+	w.runFor(100 * millisecond)
+	if !backup.Idle() {
+		t.Error("a backup is busy after both have executed")
+	}
 }
 
 // passAsNodes is pass with ticks as the event loop makes them: an idle replica leaves out nine of ten.
