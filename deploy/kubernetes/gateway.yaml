@@ -34,7 +34,7 @@ spec:
       priorityClassName: "system-node-critical"
       containers:
         - name: gateway
-          image: "bfsd:0.11"
+          image: "bfsd:0.12"
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}

@@ -44,7 +44,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.11"
+          image: "bfsd:0.12"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=0, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -136,7 +136,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.11"
+          image: "bfsd:0.12"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=1, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -228,7 +228,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.11"
+          image: "bfsd:0.12"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=2, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}
@@ -320,7 +320,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: replica}
       containers:
         - name: replica
-          image: "bfsd:0.11"
+          image: "bfsd:0.12"
           args: [replica, --config=/etc/bfsd/cluster.toml, --id=3, --key=/etc/bfsd-key/key, --dir=/data]
           ports:
             - {name: peer, containerPort: 12050}

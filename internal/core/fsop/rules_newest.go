@@ -3,7 +3,7 @@
 package fsop
 
 // RulesNewest is the newest version that this release supports.
-const RulesNewest Rules = 10
+const RulesNewest Rules = 11
 
 // RulesUpgradeTest is in force in no release: see rules_next.go.
 const RulesUpgradeTest = ^Rules(0)

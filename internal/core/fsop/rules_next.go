@@ -4,6 +4,6 @@ package fsop
 
 // This tag builds a fictitious next release for the test of a rolling upgrade. By its rules only the owner may use a new file.
 const (
-	RulesNewest      Rules = 11
+	RulesNewest      Rules = 12
 	RulesUpgradeTest       = RulesNewest
 )
