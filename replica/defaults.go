@@ -134,6 +134,7 @@ func (defaults) MembersVersion() uint64                 { return 0 }
 func (defaults) Members() []config.Client               { return nil }
 func (defaults) Rules() uint32                          { return 0 }
 func (defaults) SupportedRules() uint32                 { return 0 }
+func (defaults) ReadyRules() uint32                     { return 0 }
 func (defaults) AllowRules(_, _ uint32)                 {}
 func (defaults) ChoiceRules([]byte) uint32              { return 0 }
 func (defaults) Place(wire.Digest) []byte               { return nil }

@@ -27,9 +27,12 @@ Exit code 0: nothing is wrong, though there may be warnings; 6: something is wro
 }
 
 func (c doctorCmd) Run(p *process) error {
-	findings, err := doctor.Examine(p.ctx, doctor.Options{
-		Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, PassphraseFile: c.PassphraseFile, Timeout: c.Timeout, Build: buildName(),
-	})
+	options := doctor.Options{Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, PassphraseFile: c.PassphraseFile, Timeout: c.Timeout, Build: buildName()}
+	if c.ID == nil && c.Key == "" { // a member's machine has no operator's key
+		flags := operatorFlags{Config: c.Config, Timeout: examineTime, keyFlags: c.keyFlags}
+		options.Lockouts = func(report doctor.Report) []doctor.Finding { return flags.upgradeFindings(p, report) }
+	}
+	findings, err := doctor.Examine(p.ctx, options)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ type exportPolicyRestrictCmd struct {
 }
 
 func (exportPolicyRestrictCmd) Help() string {
-	return `Sets the entry's front_ends, but only to front ends that the entry serves already. bfsd doctor prints this command for an entry that may serve too many. For any other change, use bfsd export-policy set.`
+	return `Sets the entry's front_ends, but only to front ends that the entry serves already. For any other change, use bfsd export-policy set.`
 }
 
 func (c exportPolicyRestrictCmd) operate(p *process, o *operator.Operator) error {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
@@ -28,17 +30,32 @@ type gatewayAddCmd struct {
 	Name     string `arg:"" nonempty:"" help:"The gateway's name, such as that of its client host."`
 	Backup   bool   `xor:"role" hidden:"" help:"The older form of bfsd backup add-key."`
 	Operator bool   `xor:"role" hidden:"" help:"The older form of bfsd operator add."`
+
+	Exports  []string `name:"export" sep:"none" nonempty:"" placeholder:"PATH" help:"A directory that its host may use. Repeat the flag for others."`
+	Like     string   `nonempty:"" placeholder:"GATEWAY" help:"Give it the directories and client hosts of this gateway."`
+	ReadOnly bool     `help:"It may change nothing."`
+	squashFlag
 	newClientFlags
 }
 
 func (gatewayAddCmd) Help() string {
-	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml. The gateway gets the rights that all other gateways have, but is never bound to a user. The command prints these rights, and bfsd export-policy changes them.
+	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml.
+
+If one directory is exported, the gateway's own host may use it like those of all other gateways. With several, it gets only what --export or --like names, and the entries without front_ends. Its root is squashed unless you add --squash none, and it is never bound to a user. The command prints these rights, and bfsd export-policy changes them.
 
 Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the client host, and start bfsd gateway there.`
 }
 
 func (c gatewayAddCmd) Run(p *process) error {
-	return c.add(p, config.Client{Name: c.Name, Backup: c.Backup, Operator: c.Operator})
+	grant := operator.Grant{Like: c.Like, ReadOnly: c.ReadOnly, Squash: c.Squash}
+	for _, text := range c.Exports {
+		dir, err := clusterPath(text)
+		if err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		grant.Dirs = append(grant.Dirs, dir)
+	}
+	return c.addGranted(p, config.Client{Name: c.Name, Backup: c.Backup, Operator: c.Operator}, grant)
 }
 
 // newClientFlags belong to the commands that add a gateway, an operator or a backup key.
@@ -48,6 +65,10 @@ type newClientFlags struct {
 }
 
 func (c newClientFlags) add(p *process, client config.Client) error {
+	return c.addGranted(p, client, operator.Grant{})
+}
+
+func (c newClientFlags) addGranted(p *process, client config.Client, grant operator.Grant) error {
 	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
 	if err != nil {
 		return err
@@ -57,7 +78,7 @@ func (c newClientFlags) add(p *process, client config.Client) error {
 		return err
 	}
 	defer o.Close()
-	added, home, err := o.AddClient(client, passphrase)
+	added, home, err := o.AddGranted(client, passphrase, grant)
 	if err != nil {
 		return err
 	}
@@ -67,14 +88,14 @@ func (c newClientFlags) add(p *process, client config.Client) error {
 		if err != nil {
 			return fmt.Errorf("reading its rights, which the same command prints when you repeat it: %w", err)
 		}
-		c.printRights(p, usable, closed)
+		c.printRights(p, added.Name, usable, closed)
 	}
 	c.explain(p, o.Cluster, added, home)
 	return nil
 }
 
 // printRights says what a new gateway may do.
-func (c newClientFlags) printRights(p *process, usable []config.Export, closed []string) {
+func (c newClientFlags) printRights(p *process, name string, usable []config.Export, closed []string) {
 	if len(usable) == 0 {
 		fmt.Fprintln(p.stdout, "It has no rights yet, so nobody can mount it.")
 	}
@@ -85,9 +106,7 @@ func (c newClientFlags) printRights(p *process, usable []config.Export, closed [
 		fmt.Fprintf(p.stdout, "It may not use %s.\n", shownPath(dir))
 	}
 	if len(usable) == 0 || len(closed) > 0 {
-		file := terminal.Quote(c.Config)
-		fmt.Fprintf(p.stdout, "To give it rights, save the export policy, add the gateway to front_ends, and set the policy again:\n"+
-			"  %[1]s export-policy show --config %[2]s > policy.toml\n  %[1]s export-policy set --config %[2]s policy.toml\n", terminal.OwnName(), file)
+		fmt.Fprintf(p.stdout, "To give it a directory:\n  %s export-policy allow --config %s --front-end %s --export PATH\n", terminal.OwnName(), terminal.Quote(c.Config), terminal.Quote(name))
 	}
 	fmt.Fprintln(p.stdout)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"path"
@@ -27,9 +28,9 @@ type machineCmd struct {
 type machineAddCmd struct {
 	authorityFlags
 	Name        string   `arg:"" nonempty:"" help:"Its name in the export policy and in logs."`
-	Export      string   `placeholder:"PATH" help:"The directory that it may use (default for a new host: /)."`
+	Export      string   `required:"" nonempty:"" placeholder:"PATH" help:"The directory that it may use."`
 	ReadOnly    bool     `help:"It may change nothing there."`
-	Squash      string   `enum:"none,root,all" default:"none" help:"Which of its users become nobody: none, root or all."`
+	Squash      string   `enum:"none,root,all" default:"root" help:"Which of its users become nobody: none, root or all (${default})."`
 	Via         []string `name:"front-end" aliases:"via" placeholder:"NAME" help:"The gateways or replicas that may serve it (default: those of bfsd tls enable)."`
 	Certificate string   `type:"path" placeholder:"FILE" help:"Authorize the key of this certificate, from your own CA, instead of making one."`
 }
@@ -90,7 +91,6 @@ func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
 	if added.Dir != "" && len(added.Bare) > 0 {
 		p.tell(strings.Join(added.Bare, ", ") + " cannot serve the mount without a certificate: run bfsd tls enable first")
 	}
-	warnOfOpenFrontEnds(p, c.Config, added.Open, "with or without a certificate")
 	return nil
 }
 
@@ -101,13 +101,6 @@ func (c machineAddCmd) rights(dir string) string {
 	}
 	as := map[string]string{"none": " as any user", "root": " as any user but root", "all": " as nobody"}
 	return verb + terminal.Quote(dir) + as[c.Squash]
-}
-
-func warnOfOpenFrontEnds(p *process, file string, open []string, whom string) {
-	for _, name := range open {
-		fmt.Fprintf(p.stderr, "WARNING: %s serves every machine that reaches it, %s. To end that, and those mounts:\n  bfsd export-policy close --config %s --front-end %s\n",
-			name, whom, terminal.Quote(file), terminal.Quote(name))
-	}
 }
 
 type machineRemoveCmd struct {
@@ -133,8 +126,12 @@ func (c machineRemoveCmd) operate(p *process, o *operator.Operator) error {
 	}
 	fmt.Fprintf(p.stdout, "the export policy no longer names %s\n", c.Name)
 	printPruned(p, revoked.Pruned)
-	warnOfOpenFrontEnds(p, c.Config, revoked.Open, "so "+c.Name+" keeps those exports and its locks")
-	return nil
+	var open []error
+	for _, name := range revoked.Open {
+		open = append(open, fmt.Errorf("%s is not locked out, because the policy lets %s serve every host. To end that, and those mounts:\n  bfsd export-policy close --config %s --front-end %s",
+			c.Name, name, terminal.Quote(c.Config), terminal.Quote(name)))
+	}
+	return errors.Join(open...)
 }
 
 func printPruned(p *process, pruned operator.Pruned) {

@@ -76,7 +76,7 @@ func (c tlsEnableCmd) operate(p *process, o *operator.Operator) error {
 	}
 	fmt.Fprintf(p.stdout, "\n1. Unless it runs here, move %s into the directory of its key, for its user. It needs no restart.\n", terminal.Quote(issued.Dir))
 	offerDeploy(p, o.Cluster, "   For a service, this does it", deployCommand(c.Config, c.FrontEnd))
-	fmt.Fprintln(p.stdout, "2. Authorize each client host: bfsd machine add NAME")
+	fmt.Fprintln(p.stdout, "2. Authorize each client host: bfsd machine add NAME --export PATH")
 	if config.IsReplica(c.FrontEnd) {
 		p.tell("a faulty replica can lie to the client hosts that mount it, and act as any of them: prefer a gateway")
 	}

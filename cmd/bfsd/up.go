@@ -27,6 +27,9 @@ type upCmd struct {
 	Replicas   int    `placeholder:"N" help:"How many replicas a new cluster gets: 3f+1 to tolerate f faulty ones (4)."`
 	Durability string `placeholder:"memory|os|disk" help:"What an acknowledged write survives: memory (f replicas' loss), os (kill -9 of all), disk (a power cut of all; the default of a new cluster)."`
 	TakeOver   bool   `help:"The directory is a copy that replaces its original: serve the original's mounts."`
+
+	NFSClients []string `name:"nfs-clients" nonempty:"" placeholder:"NETWORK" help:"Let hosts on these networks, such as 10.0.0.0/24, mount the gateways as this machine may. They stay in the export policy (default: only this machine mounts)."`
+	squashFlag
 	limitFlags
 	frontendFlags
 }
@@ -45,6 +48,9 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		return exit.With(exit.Usage, fmt.Errorf("--nfs %q: the replicas listen on HOST too and must reach each other there: give a specific address, such as 127.0.0.1", c.NFS))
 	}
+	if _, err := c.networks(); err != nil {
+		return exit.With(exit.Usage, err)
+	}
 	if c.Durability != "" {
 		if _, err := store.ParseDurability(c.Durability); err != nil {
 			return exit.With(exit.Usage, fmt.Errorf("--durability: %w", err))
@@ -58,8 +64,8 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 		return err
 	}
 	defer local.Close()
-	// The others are in cluster.toml, or only for a new cluster.
-	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files", "take-over"), local.Copy); err != nil {
+	// The others are in cluster.toml or in the export policy, or only for a new cluster.
+	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files", "take-over", "nfs-clients", "squash"), local.Copy); err != nil {
 		p.log.Warn("advice to start this cluster will lack its flags", "err", err)
 	}
 	return c.serve(p, local)
@@ -85,6 +91,9 @@ func (c upCmd) serve(p *process, local *supervisor.Cluster) error {
 		return local.Watch(p.ctx)
 	}
 	if err != nil {
+		return err
+	}
+	if err := c.admit(p, local); err != nil {
 		return err
 	}
 	c.Status = local.Status
@@ -119,6 +128,7 @@ func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	case uid == 0:
 		fmt.Fprint(p.stdout, rootOwned)
 	}
+	c.printClients(p, nfsAddr)
 	fmt.Fprintf(p.stdout, "  status page:      http://%s/\n", c.Status)
 	fmt.Fprintf(p.stdout, "  status:           %s status --config %s\n", terminal.OwnName(), terminal.Quote(c.configPath()))
 	for _, r := range cluster.Replicas {

@@ -79,7 +79,7 @@ func TestCommandsTakeTheClientsFromTheState(t *testing.T) {
 		if len(keys) != 3 || !slices.ContainsFunc(keys, func(k operator.Key) bool { return k.ID == 103 && !k.Configured }) {
 			t.Errorf("the keys in force are %+v", keys)
 		}
-		if _, _, err := stale().CloseExports(nil); err != nil {
+		if _, _, err := stale().CloseExports(nil, ""); err != nil {
 			t.Fatal(err)
 		}
 		replaceKey(t, stale(), "desk")

@@ -51,8 +51,6 @@ type Status struct {
 	Machines       []string `json:"machines,omitempty"`        // with certificates, that the export policy admits; at most MachinesMax
 	ServesMachines bool     `json:"serves_machines,omitempty"` // some of them may mount its NFS address
 
-	LooseExports []LooseExport `json:"loose_exports,omitempty"` // at most LooseExportsMax
-
 	Linked     []uint32    `json:"linked"`     // IDs of linked replicas
 	Suspicions []Suspicion `json:"suspicions"` // against other replicas
 
@@ -146,6 +144,8 @@ type RulesStatus struct {
 	// Awaited lists the replicas that hold up a raise: they are not connected, or support nothing newer than the rules
 	// in force. It is set only if this replica supports newer ones.
 	Awaited []uint32 `json:"awaited,omitempty"`
+	// Held says that the supported version waits for an operator's decision.
+	Held bool `json:"held,omitempty"`
 }
 
 // Report is everything that a replica tells a status page: its Status and the events of the last minutes. A faulty

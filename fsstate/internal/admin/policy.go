@@ -22,6 +22,11 @@ func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
 		return r
 	}
 	p := fsop.Policy{Version: o.Replaces + 1, Exports: o.Exports}
+	for i := range p.Exports {
+		if len(p.Exports[i].Machines) == 0 && t.Files.State.Rules >= fsop.RulesClosed { // from the command of an earlier release
+			p.Exports[i].Machines = fsop.OwnHost()
+		}
+	}
 	if _, err := fsop.CheckPolicy(&p); err != nil {
 		r.Status = fsop.EINVAL
 		return r

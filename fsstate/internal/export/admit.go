@@ -18,11 +18,20 @@ import (
 type Caller struct {
 	Via     fsop.FrontEnd
 	Machine netip.Addr
+	OwnHost bool // Machine is an address of the front end's own host
 }
 
-// CallerOf returns an operation's origin. The machine is only parsed if there is a policy.
-func CallerOf(v inodes.View, via fsop.FrontEnd, o *fsop.Op) Caller {
+// CallerOf returns an operation's origin, and takes the mark of the own host off its machine: locks
+// and records know a host by its address alone. The machine is only parsed if there is a policy.
+func CallerOf(v inodes.View, via fsop.FrontEnd, o *fsop.Op, rules fsop.Rules) Caller {
 	who := Caller{Via: via}
+	if rules >= fsop.RulesClosed {
+		machine, marked := fsop.CutOwnHost(o.Machine)
+		if marked {
+			o.Machine = machine
+		}
+		who.OwnHost = marked || machine == "" // the front end's own call
+	}
 	if v.State.Policy != nil {
 		a, _ := netip.ParseAddr(o.Machine) // an invalid address is in no network
 		who.Machine = a.Unmap().WithZone("")
@@ -34,7 +43,7 @@ func CallerOf(v inodes.View, via fsop.FrontEnd, o *fsop.Op) Caller {
 func mayEnter(v inodes.View, who Caller, dir *inodes.Inode) bool {
 	region, ok := v.Region(dir)
 	if ok {
-		_, ok = Find(v.State.Policy, region, who.Via, who.Machine)
+		_, ok = Find(v.State.Policy, region, who)
 	}
 	return ok
 }
@@ -60,7 +69,7 @@ func Of(v inodes.View, who Caller, args fsop.Args) (*fsop.Export, fsop.Status) {
 	if dir == 0 {
 		return nil, fsop.OK
 	}
-	export, ok := Find(v.State.Policy, dir, who.Via, who.Machine)
+	export, ok := Find(v.State.Policy, dir, who)
 	if !ok {
 		return nil, fsop.EACCES
 	}
@@ -163,9 +172,9 @@ func readOnly(v inodes.View, export *fsop.Export, o *fsop.Op) fsop.Status {
 }
 
 // Find returns the export of a directory that admits a front end and a machine.
-func Find(p *inodes.Policy, dir uint64, via fsop.FrontEnd, machine netip.Addr) (*fsop.Export, bool) {
+func Find(p *inodes.Policy, dir uint64, who Caller) (*fsop.Export, bool) {
 	for _, i := range p.Regions[dir] {
-		if e := &p.Exports[i]; isFor(e, via) && (len(e.Machines) == 0 || contains(p.Networks[i], machine)) {
+		if e := &p.Exports[i]; isFor(e, who.Via) && (len(e.Machines) == 0 || who.isIn(p.Networks[i])) {
 			return e, true
 		}
 	}
@@ -176,8 +185,10 @@ func isFor(e *fsop.Export, via fsop.FrontEnd) bool {
 	return len(e.FrontEnds) == 0 || slices.Contains(e.FrontEnds, via)
 }
 
-func contains(networks []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(networks, func(n netip.Prefix) bool { return n.Contains(a) })
+func (who Caller) isIn(networks []netip.Prefix) bool {
+	return slices.ContainsFunc(networks, func(n netip.Prefix) bool {
+		return n.Contains(who.Machine) || (who.OwnHost && n.Contains(fsop.Loopback))
+	})
 }
 
 // squash returns the credential that replaces c.

@@ -17,7 +17,7 @@ import (
 func AdmitFormer(v inodes.View, who Caller, c fsop.Cred, n *inodes.Inode) (fsop.Cred, fsop.Status) {
 	for _, by := range [...]inodes.View{v, byPaths(v)} {
 		region, ok := by.Region(n)
-		export, admitted := Find(by.State.Policy, region, who.Via, who.Machine)
+		export, admitted := Find(by.State.Policy, region, who)
 		if !ok || !admitted {
 			return c, fsop.EACCES
 		}
@@ -33,7 +33,7 @@ func AdmitFormer(v inodes.View, who Caller, c fsop.Cred, n *inodes.Inode) (fsop.
 	if ok && v.State.Policy.Regions[region] != nil {
 		return c, fsop.OK
 	}
-	export, admitted := Find(then, region, who.Via, who.Machine)
+	export, admitted := Find(then, region, who)
 	if !ok || !admitted {
 		return c, fsop.EACCES
 	}

@@ -38,7 +38,7 @@ func Resolve(v inodes.View, who Caller, c *fsop.Cred, a *fsop.Resolve) *fsop.Loo
 	}
 	for path := a.Path; ; {
 		if p != nil && p.Regions[at.Ino] != nil {
-			export, ok := Find(p, at.Ino, who.Via, who.Machine)
+			export, ok := Find(p, at.Ino, who)
 			if cred, entered = (fsop.Cred{}), ok; entered {
 				cred = squash(export, *c)
 			}

@@ -64,6 +64,9 @@ type Options struct {
 
 	// ExcuseReplaced leaves out that a replica does not answer, if its replacement is planned.
 	ExcuseReplaced bool
+
+	// Lockouts, if not nil, reports whom an upgrade would lock out. That takes an operator's key.
+	Lockouts func(Report) []Finding
 }
 
 // examination is an examination in progress.
@@ -117,7 +120,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	}
 	x.judge(report)
 	x.outdatedFile(report)
-	x.looseExports(report)
+	x.upgrade(report)
 	x.certificates(ctx, report)
 	return x.findings, nil
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 	"bfsd/replica/wire"
@@ -73,8 +74,7 @@ func (s Report) KnowsGateways(f int) bool {
 	return len(told) > 2*f
 }
 
-const openGatewayAdvice = "If only its own machine mounts it, start it with --nfs 127.0.0.1:PORT. In a container with its own network, keep --nfs and publish the port on 127.0.0.1. " +
-	"Otherwise give it an [[export]] of its own with its clients in machines, and keep it out of the others: see docs/exports.md."
+const openGatewayAdvice = "Unless that is meant, limit it to its own host and the networks that mount it: bfsd export-policy close --front-end %s --nfs-clients NETWORK"
 
 // OpenGateways reports the running gateways that serve every machine of a network, or may do so.
 func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
@@ -88,7 +88,7 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 			})
 		default:
 			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy allows every client host, and NFS asks for no key", g.NFS)
-			found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: openGatewayAdvice})
+			found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: fmt.Sprintf(openGatewayAdvice, terminal.Quote(g.name))})
 		}
 	}
 	return found

@@ -167,7 +167,7 @@ func (r *run) closeExports(next group) error {
 	if err != nil || !needed {
 		return err
 	}
-	if _, _, err := r.operator.CloseExports(nil); err != nil {
+	if _, _, err := r.operator.CloseExports(nil, ""); err != nil {
 		return err
 	}
 	r.Say("Only the gateways can use the files now. Client hosts cannot mount the replicas directly, unless you allow it with bfsd export-policy.")

@@ -26,7 +26,7 @@ func TestAnotherRoleGetsNoExportsOfAnInterruptedGateway(t *testing.T) {
 	dir := t.TempDir()
 	w := rapid.Custom(func(t *rapid.T) *town { return newTown(t, dir) }).Example(1)
 	w.keyFile = filepath.Join(dir, "key")
-	_, _, err := w.CloseExports(nil)
+	_, _, err := w.CloseExports(nil, "")
 	kit.Must(t, err)
 	now, err := w.settings()
 	kit.Must(t, err)

@@ -25,6 +25,7 @@ type Denial struct {
 	Host   string // the address that the front end sees, or the name in the host's certificate
 	Path   string // "": unknown
 	Why    string // a sentence for the operator
+	Cure   string // the command that would admit the host; "": unknown
 }
 
 // Log is a rate-limited log of denials. It is safe for concurrent use.
@@ -54,6 +55,9 @@ func (l *Log) Report(d Denial) {
 		args = append(args, "path", d.Path)
 	}
 	args = append(args, "reason", d.Reason.String(), "why", d.Why)
+	if d.Cure != "" {
+		args = append(args, "admit_with", d.Cure)
+	}
 	if omitted > 0 {
 		args = append(args, "omitted_before", omitted)
 	}
@@ -79,7 +83,7 @@ func (l *Log) allow(d Denial) (omitted int, allowed bool) {
 		return 0, false
 	}
 	// A clipped text would keep the whole one in memory.
-	l.logged = append(l.logged, Denial{d.Reason, strings.Clone(d.Host), strings.Clone(d.Path), strings.Clone(d.Why)})
+	l.logged = append(l.logged, Denial{d.Reason, strings.Clone(d.Host), strings.Clone(d.Path), strings.Clone(d.Why), d.Cure})
 	omitted = l.omitted
 	l.omitted = 0
 	return omitted, true

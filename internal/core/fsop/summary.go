@@ -1,6 +1,7 @@
 package fsop
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 )
@@ -28,7 +29,7 @@ func Summarise(op []byte) Summary {
 	c.skipNumbers(2) // user and group
 	groups, _ := c.Array(LookedUpMax)
 	c.skipNumbers(groups)
-	s.Machine = c.Raw()
+	s.Machine = bytes.TrimSuffix(c.Raw(), []byte(ownHostMark))
 	c.skipNumbers(2) // caller and transaction id
 	if c.Err() != nil || len(s.Machine) > MachineMax {
 		return Summary{}

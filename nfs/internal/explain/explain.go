@@ -7,6 +7,7 @@ package explain
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -27,19 +28,34 @@ const (
 // answer, its status is EIO.
 type Ask func(ctx context.Context, call *rpc.Call, args fsop.Args) fsop.Result
 
+// Hosts is what a front end knows of its clients' hosts. Both functions may be nil: see nfs.Config.
+type Hosts struct {
+	IsOwn     func(client netip.Addr) bool
+	Admission func(client netip.Addr, dir string) string
+}
+
+// Admitted reports whether an export is open to a client.
+func (h Hosts) Admitted(e *fsop.ExportEntry, client netip.Addr) bool {
+	return e.Admits(client) || (h.IsOwn != nil && h.IsOwn(client) && e.Admits(fsop.Loopback))
+}
+
 // Explainer explains the failures of one server. It is safe for concurrent use.
 type Explainer struct {
 	ask    Ask
 	log    *denials.Log
+	hosts  Hosts
 	latest atomic.Pointer[policy]
 }
 
 // New returns an Explainer that reports to log.
-func New(ask Ask, log *denials.Log) *Explainer { return &Explainer{ask: ask, log: log} }
+func New(ask Ask, log *denials.Log, hosts Hosts) *Explainer {
+	return &Explainer{ask: ask, log: log, hosts: hosts}
+}
 
 // policy is the export policy at one time. It is immutable.
 type policy struct {
 	read    time.Time
+	hosts   Hosts
 	exports []fsop.Export
 	served  []fsop.ExportEntry // those that this front end may serve
 }
@@ -58,7 +74,7 @@ func (e *Explainer) policy(ctx context.Context, call *rpc.Call, maxAge time.Dura
 	if served.Code() != fsop.OK {
 		return nil
 	}
-	p = &policy{read: time.Now(), exports: all.(*fsop.GetPolicyResult).Policy.Exports, served: served.(*fsop.ListExportsResult).Exports}
+	p = &policy{read: time.Now(), hosts: e.hosts, exports: all.(*fsop.GetPolicyResult).Policy.Exports, served: served.(*fsop.ListExportsResult).Exports}
 	e.latest.Store(p)
 	return p
 }
@@ -75,7 +91,7 @@ func (p *policy) serves(x fsop.Export) bool {
 func (p *policy) openTo(call *rpc.Call) []fsop.Export {
 	return filter(p.exports, func(x fsop.Export) bool {
 		entry := fsop.ExportEntry{Machines: x.Machines}
-		return p.serves(x) && entry.Admits(call.Peer)
+		return p.serves(x) && p.hosts.Admitted(&entry, call.Peer)
 	})
 }
 
@@ -85,4 +101,13 @@ func filter(exports []fsop.Export, keep func(fsop.Export) bool) []fsop.Export {
 
 func (e *Explainer) report(call *rpc.Call, path string, reason denials.Reason, why string) {
 	e.log.Report(denials.Denial{Reason: reason, Host: call.Caller(), Path: path, Why: why})
+}
+
+// reportMount is report for a mount of a closed export, with the command that would admit its host.
+func (e *Explainer) reportMount(call *rpc.Call, path, export string, reason denials.Reason, why string) {
+	d := denials.Denial{Reason: reason, Host: call.Caller(), Path: path, Why: why}
+	if e.hosts.Admission != nil && call.Holder == "" {
+		d.Cure = e.hosts.Admission(call.Peer, export)
+	}
+	e.log.Report(d)
 }

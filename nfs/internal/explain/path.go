@@ -60,13 +60,13 @@ func (e *Explainer) reportClosed(call *rpc.Call, p *policy, path string, exports
 	case len(exports) == 0:
 		e.report(call, path, denials.NoExport, "the path is not exported")
 	case len(served) == 0:
-		e.report(call, path, denials.FrontEnds, "the export's front_ends lack this front end")
+		e.reportMount(call, path, exports[0].Path, denials.FrontEnds, "the export's front_ends lack this front end")
 	case call.Holder != "":
 		e.report(call, path, denials.Certificate, whyKey)
 	case len(filter(served, hasOnlyKeys)) == len(served):
 		e.report(call, path, denials.Certificate, "the export needs a valid certificate: mount with xprtsec=mtls")
 	default:
-		e.report(call, path, denials.Machines, "the export's machines lack this address")
+		e.reportMount(call, path, served[0].Path, denials.Machines, "the export's machines lack this address")
 	}
 }
 

@@ -1,0 +1,99 @@
+package doctor
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+
+	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+	"bfsd/replica/transport"
+	"bfsd/replica/wire"
+)
+
+// Listener is the NFS address of a replica, or of a gateway that is connected.
+type Listener struct {
+	OnNetwork bool // it is not known to be on loopback
+	AnyPort   bool // its release takes calls from all ports by default
+}
+
+// reservedPortsRelease is the first that requires reserved ports by default.
+const reservedPortsRelease = "0.12"
+
+// Listeners returns those of the front ends, by name.
+func (s Report) Listeners(cluster *config.Cluster) map[string]Listener {
+	all := map[string]Listener{}
+	for i, r := range cluster.Replicas[:min(cluster.N(), len(s.Replicas))] {
+		rules := s.Replicas[i].Rules
+		earlier := s.Replicas[i].Up && (rules == nil || rules.Supported < uint32(fsop.RulesClosed))
+		all[cluster.FrontEndName(wire.ClientID(r.ID))] = Listener{exports.OnNetwork(r.NFS, r.Listen), earlier}
+	}
+	releases := s.clientReleases(cluster.F())
+	for _, g := range s.gateways(cluster) {
+		addr, _ := netip.ParseAddrPort(g.NFS) // releases before 0.4 tell none
+		all[g.name] = Listener{!addr.Addr().IsLoopback(), transport.Earlier(releases[g.ID].number, reservedPortsRelease)}
+	}
+	return all
+}
+
+// Held reports whether only an operator's decision keeps the feature level from rising: all replicas
+// that answer, and at least f+1, wait for it.
+func (s Report) Held() bool {
+	waits := func(r *Replica) bool { return r.Rules != nil && r.Rules.Held }
+	others := s.where(func(r *Replica) bool {
+		return r.Up && !waits(r) && (r.Rules == nil || r.Rules.Supported < uint32(fsop.RulesClosed))
+	})
+	return s.Vouch(waits) && len(others) == 0
+}
+
+// Rises reports whether some replica will reach a feature level by itself: all run, and support it.
+func (s Report) Rises(level uint32) bool {
+	stuck := s.where(func(r *Replica) bool { return !r.Up || r.Rules == nil || r.Rules.Supported < level })
+	return len(stuck) == 0 && len(s.where(func(r *Replica) bool { return r.Rules.InForce < level })) > 0
+}
+
+// HeldText says why a Held cluster keeps its level.
+const HeldText = "the feature level waits until an operator decides whom the export policy keeps: " +
+	"it has entries of an earlier release, which may admit more hosts than were meant"
+
+// UpgradeCommand returns the command that decides on a Held cluster.
+func UpgradeCommand(file string, flags ...string) string {
+	return terminal.OwnName() + " export-policy upgrade " + terminal.QuoteAll(append([]string{"--config", file}, flags...)...)
+}
+
+// PortFinding announces that a front end will require reserved ports.
+func PortFinding(frontEnd string) Finding {
+	return Finding{
+		Severity: Warning, About: "front end " + terminal.Quote(frontEnd),
+		What: "with the new release, it refuses other hosts that call from ports above 1023, and their mounts lose what they have not written. " +
+			"Linux mounts do so only with noresvport, or behind address translation",
+		Advice: "If it has such clients, run there before its restart: systemctl edit " + unitOf(frontEnd) + ", and add Environment=BFSD_RESERVED_PORTS=0 below [Service]. " +
+			"Without systemd, start it with --no-reserved-ports.",
+	}
+}
+
+func unitOf(frontEnd string) string {
+	if config.IsReplica(frontEnd) {
+		return "bfsd-replica@" + frontEnd[len("replica-"):]
+	}
+	return "bfsd-gateway"
+}
+
+// upgrade reports what the defaults of this release would change, and a level that waits for that.
+func (x *examination) upgrade(report Report) {
+	if report.Held() {
+		x.find(Wrong, "upgrade", "Decide with: "+UpgradeCommand(x.Config), HeldText)
+	}
+	listeners := report.Listeners(x.cluster)
+	for _, name := range slices.Sorted(maps.Keys(listeners)) {
+		if l := listeners[name]; l.OnNetwork && l.AnyPort && !config.IsReplica(name) {
+			x.findings = append(x.findings, PortFinding(name))
+		}
+	}
+	level := report.Level()
+	if x.Lockouts != nil && report.Verdict.Serves() && level < uint32(fsop.RulesClosed) {
+		x.findings = append(x.findings, x.Lockouts(report)...)
+	}
+}

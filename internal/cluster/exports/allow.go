@@ -1,0 +1,233 @@
+package exports
+
+import (
+	"net/netip"
+	"slices"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+)
+
+// The functions of this file give rights to the hosts that a command names, and change nobody else's.
+
+// Allow returns exports in which the machines of wanted have its rights in its directory, through its
+// front ends. Its Machines must be networks. A smaller network with an entry of its own keeps that.
+func Allow(exports []fsstate.Export, wanted fsstate.Export) []fsstate.Export {
+	out := exportedByItself(exports, wanted.Path)
+	for _, f := range wanted.FrontEnds {
+		before := map[int][]string{} // the networks that must come before an entry
+		for _, network := range wanted.Machines {
+			i := firstCovering(out, wanted.Path, f, network)
+			if i == len(out) || !sameRights(&out[i], &wanted) {
+				before[i] = append(before[i], network)
+			}
+		}
+		for i := len(out); i >= 0; i-- {
+			if before[i] != nil {
+				out = place(out, i, forCallers(wanted, f, before[i]))
+			}
+		}
+	}
+	return out
+}
+
+func forCallers(e fsstate.Export, f fsstate.FrontEnd, machines []string) fsstate.Export {
+	e.FrontEnds = []fsstate.FrontEnd{f}
+	e.Machines = machines
+	return e
+}
+
+// exportedByItself returns a copy of exports in which a directory has entries of its own, if an
+// export lies above it. Everybody keeps their rights.
+func exportedByItself(exports []fsstate.Export, dir string) []fsstate.Export {
+	out, above := slices.Clone(exports), Above(exports, dir)
+	for _, e := range exports {
+		if e.Path == above && above != dir {
+			e.Path = dir
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// firstCovering returns the first entry of a directory that is for a whole network at a front end;
+// len(exports) if there is none.
+func firstCovering(exports []fsstate.Export, dir string, f fsstate.FrontEnd, network string) int {
+	inner := netip.MustParsePrefix(network)
+	covers := func(outer netip.Prefix) bool { return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr()) }
+	for i := range exports {
+		e := &exports[i]
+		if e.Path == dir && serves(e, f) && slices.ContainsFunc(networksOf(e), covers) {
+			return i
+		}
+	}
+	return len(exports)
+}
+
+func networksOf(e *fsstate.Export) []netip.Prefix {
+	return newPolicy([]fsstate.Export{{Machines: spelledOut(e.Machines)}}).networks[0]
+}
+
+func overlap(a, b *fsstate.Export) bool {
+	others := networksOf(b)
+	return slices.ContainsFunc(networksOf(a), func(n netip.Prefix) bool { return slices.ContainsFunc(others, n.Overlaps) })
+}
+
+// place makes an entry for one front end count as if it stood at an index. A policy has few entries,
+// so it joins another where that changes nobody's rights. The entries before the index keep theirs.
+func place(exports []fsstate.Export, at int, e fsstate.Export) []fsstate.Export {
+	f := e.FrontEnds[0]
+	out := slices.Clone(exports[:at])
+	for _, later := range exports[at:] {
+		if later.Path == e.Path && slices.Equal(later.Machines, e.Machines) && slices.Contains(later.FrontEnds, f) {
+			later.FrontEnds = withoutFrontEnd(later.FrontEnds, f)
+			if len(later.FrontEnds) == 0 {
+				continue
+			}
+		}
+		out = append(out, later)
+	}
+	for i := range slices.Backward(out[:at]) {
+		earlier := &out[i]
+		if earlier.Path != e.Path {
+			continue
+		}
+		if join(earlier, &e) {
+			return out
+		}
+		if serves(earlier, f) && overlap(earlier, &e) {
+			break
+		}
+	}
+	return slices.Insert(out, at, e)
+}
+
+// join adds the callers of an entry for one front end to another with the same rights, if that
+// admits nobody else.
+func join(into, e *fsstate.Export) bool {
+	plainNetworks := func(x *fsstate.Export) bool {
+		return len(x.Machines) > 0 && !isOwnHost(x.Machines) && len(Certified([]fsstate.Export{*x})) == 0
+	}
+	switch {
+	case !sameRights(into, e), len(into.FrontEnds) == 0:
+		return false
+	case slices.Equal(into.Machines, e.Machines) && len(into.FrontEnds) < fsstate.ExportListMax && !bindsToUser(e):
+		into.FrontEnds = append(withoutFrontEnd(into.FrontEnds, fsstate.NoFrontEnd), e.FrontEnds...)
+		return true
+	case slices.Equal(into.FrontEnds, e.FrontEnds) && plainNetworks(into) && plainNetworks(e) && len(into.Machines)+len(e.Machines) <= fsstate.ExportListMax:
+		into.Machines = slices.Concat(into.Machines, e.Machines)
+		return true
+	}
+	return false
+}
+
+func withoutFrontEnd(list []fsstate.FrontEnd, id fsstate.FrontEnd) []fsstate.FrontEnd {
+	return slices.DeleteFunc(slices.Clone(list), func(f fsstate.FrontEnd) bool { return f == id })
+}
+
+// OwnRights returns the entry that applies to a front end's own host in a directory; nil if it is refused.
+func OwnRights(exports []fsstate.Export, f fsstate.FrontEnd, dir string) *fsstate.Export {
+	return newPolicy(exports).applying(dir, f, fsop.Loopback)
+}
+
+// Squashed returns rights with the squashing that a command's flag names. Without the flag, root is
+// squashed, and stricter rights stay as they are.
+func Squashed(e fsstate.Export, flag string) fsstate.Export {
+	wanted := squashes[flag]
+	if flag == "" {
+		wanted = max(e.Squash, fsstate.SquashRoot)
+	}
+	rootIsAnonymous := e.AnonUID == 0 || e.AnonGID == 0
+	if wanted == e.Squash && (!rootIsAnonymous || bindsToUser(&e)) {
+		return e
+	}
+	e.Squash = wanted
+	e.AnonUID, e.AnonGID = 0, 0
+	if wanted != fsstate.SquashNone {
+		e.AnonUID, e.AnonGID = config.Nobody, config.Nobody
+	}
+	return e
+}
+
+// Serves reports whether some hosts of a network may use an export through a front end.
+func Serves(exports []fsstate.Export, f fsstate.FrontEnd, network string) bool {
+	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
+		return serves(&e, f) && overlap(&e, &fsstate.Export{Machines: []string{network}})
+	})
+}
+
+// Share admits networks that some front ends do not serve yet. They get what each front end's own
+// host has, with the squashing of a flag.
+func Share(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks []string, squash string) []fsstate.Export {
+	out := exports
+	for _, f := range frontEnds {
+		missing := slices.DeleteFunc(slices.Clone(networks), func(network string) bool { return Serves(exports, f, network) })
+		for _, dir := range Paths(exports) {
+			own := OwnRights(exports, f, dir)
+			if own == nil || len(missing) == 0 {
+				continue
+			}
+			rights := *own
+			if own.Squash != fsstate.SquashAll {
+				rights = Squashed(rights, squash)
+			}
+			out = Allow(out, forCallers(rights, f, missing))
+		}
+	}
+	return out
+}
+
+// Resquash gives networks that some front ends serve the squashing of a flag. If a network has root's
+// rights in one directory, an operator has chosen the others, so that none is widened then.
+func Resquash(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks []string, squash string) []fsstate.Export {
+	out := exports
+	for _, f := range frontEnds {
+		for _, network := range networks {
+			var current []fsstate.Export
+			for _, dir := range Paths(exports) {
+				i := firstCovering(exports, dir, f, network)
+				if i < len(exports) && exports[i].Squash != fsstate.SquashAll {
+					current = append(current, exports[i])
+				}
+			}
+			hasRoot := slices.ContainsFunc(current, func(e fsstate.Export) bool { return e.Squash == fsstate.SquashNone })
+			if hasRoot && squash == config.SquashNone {
+				continue
+			}
+			for _, e := range current {
+				out = Allow(out, forCallers(Squashed(e, squash), f, []string{network}))
+			}
+		}
+	}
+	return out
+}
+
+// OnlyHosts returns exports that admit no other hosts than each front end's own, those in some
+// networks, and some machines with certificates. dropped names the others. Nobody gains a right,
+// because a host that stays keeps all its entries.
+func OnlyHosts(exports []fsstate.Export, networks, machines []string) (out []fsstate.Export, dropped []string) {
+	out = slices.Clone(exports)
+	allowed := slices.Concat(fsop.OwnHost(), networks)
+	for i := range out {
+		var left []string
+		for _, m := range fsop.Machines(spelledOut(out[i].Machines)) {
+			kept := m.Entries
+			switch {
+			case m.IsNetwork():
+				kept = common(m.Entries, allowed)
+			case m.Key.IsValid() && !slices.Contains(machines, m.Name):
+				kept = nil
+			}
+			if !slices.Contains(kept, m.Entries[0]) && !slices.Contains(dropped, m.Name) {
+				dropped = append(dropped, m.Name)
+			}
+			left = append(left, kept...)
+		}
+		if len(left) == 0 {
+			left = []string{fsop.NoMachine}
+		}
+		out[i].Machines = left
+	}
+	return Prune(out), dropped
+}
