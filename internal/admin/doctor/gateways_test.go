@@ -38,8 +38,7 @@ func TestGatewaysAreJudgedByFPlusOneReplicas(t *testing.T) {
 func TestAdviceOnOpenGatewaysKeepsMountsWorking(t *testing.T) {
 	for _, tc := range []struct{ name, nfs, want string }{
 		{"gateways are upgraded last", "", "after all replicas"},
-		{"a published port does not reach a container's loopback", "[::]:12049", "In a container"},
-		{"machines on a shared export locks out other gateways' clients", "10.0.0.1:2049", "of its own"},
+		{"it serves on a network", "10.0.0.1:2049", "export-policy close --front-end '#100' --nfs-clients NETWORK"},
 	} {
 		var report Report
 		for id := range uint32(4) {

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/cluster/exports"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -31,7 +32,7 @@ func TestAnotherRoleGetsNoExportsOfAnInterruptedGateway(t *testing.T) {
 	now, err := w.settings()
 	kit.Must(t, err)
 	interrupted := config.Client{ID: wire.ClientID(now.Settings.Highest) + 1}
-	kit.Must(t, w.admit(&now.Settings, &interrupted))
+	kit.Must(t, w.admit(&now.Settings, &interrupted, exports.Grant{}))
 
 	added, _, err := w.AddClient(config.Client{Name: "tape", Backup: true}, nil)
 	kit.Must(t, err)

@@ -209,8 +209,15 @@ func Resquash(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks [
 func OnlyHosts(exports []fsstate.Export, networks, machines []string) (out []fsstate.Export, dropped []string) {
 	out = slices.Clone(exports)
 	allowed := slices.Concat(fsop.OwnHost(), networks)
+	named := slices.DeleteFunc(Certified(exports), func(m fsop.Machine) bool { return !slices.Contains(machines, m.Name) })
 	for i := range out {
 		var left []string
+		for _, m := range named {
+			entry := fsop.ExportEntry{Machines: out[i].Machines}
+			if entry.Admits(m.Key) && !slices.Contains(out[i].Machines, m.Entries[0]) { // as one of everybody
+				left = append(left, m.Entries...)
+			}
+		}
 		for _, m := range fsop.Machines(spelledOut(out[i].Machines)) {
 			kept := m.Entries
 			switch {

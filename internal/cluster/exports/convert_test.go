@@ -3,8 +3,11 @@ package exports
 import (
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/core/fsop"
 )
 
 // converted returns the entries in one line, and the notes or the error.
@@ -24,7 +27,13 @@ func converted(text string) (entries, notes string) {
 		if e.Squash != "" {
 			words = append(words, strings.TrimSuffix(fmt.Sprintf("%s:%d:%d", e.Squash, *e.AnonUID, *e.AnonGID), ":65534:65534"))
 		}
-		all = append(all, strings.Join(append(words, e.Machines...), " "))
+		switch {
+		case len(e.Machines) == 0 && len(e.FrontEnds) == 0:
+			words = append(words, "own host")
+		case !slices.Equal(e.Machines, fsop.Everybody()):
+			words = append(words, e.Machines...)
+		}
+		all = append(all, strings.Join(words, " "))
 	}
 	return strings.Join(all, "; "), strings.Join(told, "\n")
 }

@@ -3,6 +3,7 @@ package exports
 import (
 	"errors"
 	"maps"
+	"math/bits"
 	"net/netip"
 	"slices"
 
@@ -68,12 +69,10 @@ func Decide(exports []fsstate.Export, d Decision) ([]fsstate.Export, error) {
 	for _, e := range exports {
 		out = append(out, d.replace(e)...)
 	}
-	if len(out) > fsop.ExportsMax {
-		return nil, errNoDecision
+	for found := true; found && len(out) <= fsop.ExportsMax; {
+		out, found = d.endGain(exports, out)
 	}
-	for d.endGain(exports, out) {
-	}
-	if Undecided(out) {
+	if len(out) > fsop.ExportsMax || Undecided(out) {
 		return nil, errNoDecision
 	}
 	return out, nil
@@ -116,28 +115,45 @@ func (d Decision) replace(e fsstate.Export) []fsstate.Export {
 }
 
 // endGain finds callers who have lost an entry, and fall back on one that gives them more. It takes
-// their front end out of that one, and reports whether it has found any.
-func (d Decision) endGain(before, after []fsstate.Export) bool {
+// them out of that one, and reports whether it has found any.
+func (d Decision) endGain(before, after []fsstate.Export) (_ []fsstate.Export, found bool) {
 	old, now := newPolicy(before), newPolicy(after)
 	all := everyone(old, now)
 	for _, dir := range Paths(before) {
 		oldHere, nowHere := old.at(dir), now.at(dir)
 		for _, c := range all {
-			e := now.first(c.after & nowHere)
-			if givesNoMore(e, old.first(c.before&oldHere)) {
-				continue
+			if !givesNoMore(now.first(c.after&nowHere), old.first(c.before&oldHere)) {
+				i := bits.TrailingZeros64(c.after & nowHere)
+				return slices.Concat(after[:i], d.without(after[i], c.frontEnd, c.machine), after[i+1:]), true
 			}
-			if len(e.FrontEnds) == 0 {
-				e.FrontEnds = d.FrontEnds
-			}
-			e.FrontEnds = withoutFrontEnd(e.FrontEnds, c.frontEnd)
-			if len(e.FrontEnds) == 0 {
-				e.FrontEnds = []fsstate.FrontEnd{fsstate.NoFrontEnd}
-			}
-			return true
 		}
 	}
-	return false
+	return after, false
+}
+
+// without returns the entries that stand for one, except for a host's networks at a front end.
+func (d Decision) without(e fsstate.Export, f fsstate.FrontEnd, host netip.Addr) []fsstate.Export {
+	others := e
+	if len(e.FrontEnds) == 0 {
+		others.FrontEnds = d.FrontEnds
+	}
+	var left []string
+	for _, m := range fsop.Machines(e.Machines) {
+		if netip.MustParsePrefix(m.Entries[0]).Contains(host) {
+			left = append(left, common(m.Entries[:1], d.Keep[f])...)
+		} else {
+			left = append(left, m.Entries...)
+		}
+	}
+	isKnown := slices.Contains(others.FrontEnds, f)
+	others.FrontEnds = withoutFrontEnd(others.FrontEnds, f)
+	if len(others.FrontEnds) == 0 {
+		others.FrontEnds = []fsstate.FrontEnd{fsstate.NoFrontEnd}
+	}
+	if !isKnown || len(left) == 0 {
+		return []fsstate.Export{others}
+	}
+	return []fsstate.Export{others, forCallers(e, f, left)}
 }
 
 // Change compares the rights of callers under two policies with the same directories.

@@ -1,0 +1,290 @@
+package exports
+
+import (
+	"net/netip"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+	"bfsd/replica/config"
+)
+
+// The properties of this file compare the rights of every caller before and after a change.
+
+var (
+	someDirs      = []string{"/", "/a", "/a/in"}
+	someFrontEnds = []fsstate.FrontEnd{0, 1, 100, 101, 102}
+	someNetworks  = []string{"10.0.0.0/8", "10.1.0.0/16", "192.0.2.1/32", "127.0.0.0/8"}
+	someMachine   = fsop.CertifiedMachine("lab", fsop.KeyAddress([]byte("lab")))
+	someHosts     = []netip.Addr{
+		fsop.Loopback, netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("192.0.2.1"),
+		netip.MustParseAddr("198.51.100.1"), someMachine.Key,
+	}
+)
+
+const newGateway = 900
+
+type caller struct {
+	dir      string
+	frontEnd fsstate.FrontEnd
+	host     netip.Addr
+}
+
+func (c caller) isIn(networks []string) bool {
+	return slices.ContainsFunc(networks, func(n string) bool { return netip.MustParsePrefix(n).Contains(c.host) })
+}
+
+// compareRights fails with what judge says of any caller.
+func compareRights(t *rapid.T, before, after []fsstate.Export, judge func(c caller, had, has *fsstate.Export) string) {
+	old, now := newPolicy(before), newPolicy(after)
+	for _, dir := range someDirs {
+		for _, f := range append(slices.Clone(someFrontEnds), newGateway) {
+			for _, host := range someHosts {
+				c, had, has := caller{dir, f, host}, old.applying(dir, f, host), now.applying(dir, f, host)
+				if wrong := judge(c, had, has); wrong != "" {
+					t.Fatalf("%v at front end %d in %s %s: it had %+v, and has %+v\nbefore: %+v\nafter:  %+v", host, f, dir, wrong, had, has, before, after)
+				}
+			}
+		}
+	}
+}
+
+func unless(right bool, wrong string) string {
+	if right {
+		return ""
+	}
+	return wrong
+}
+
+func subset[T comparable](t *rapid.T, of []T, least int, label string) []T {
+	return rapid.SliceOfNDistinct(rapid.SampledFrom(of), least, 3, rapid.ID).Draw(t, label)
+}
+
+func drawRights(t *rapid.T) fsstate.Export {
+	e := fsstate.Export{Path: rapid.SampledFrom(someDirs).Draw(t, "path"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
+	e.Squash = fsstate.Squash(rapid.IntRange(0, 2).Draw(t, "squash"))
+	if e.Squash != fsstate.SquashNone {
+		e.AnonUID = rapid.SampledFrom([]uint32{config.Nobody, 1002}).Draw(t, "user")
+		e.AnonGID = e.AnonUID
+	}
+	return e
+}
+
+// drawPolicy draws one that any release may have written.
+func drawPolicy(t *rapid.T) (policy []fsstate.Export) {
+	for range rapid.IntRange(1, 6).Draw(t, "entries") {
+		e := drawRights(t)
+		e.FrontEnds = subset(t, someFrontEnds, 0, "front ends")
+		e.Machines = rapid.SampledFrom([][]string{
+			nil, fsop.OwnHost(), someMachine.Entries, subset(t, someNetworks, 1, "networks"), append([]string{"10.0.0.0/8"}, someMachine.Entries...),
+		}).Draw(t, "machines")
+		policy = append(policy, e)
+	}
+	return policy
+}
+
+func TestAllowChangesOnlyTheRightsThatItNames(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before, wanted := drawPolicy(t), drawRights(t)
+		wanted.FrontEnds, wanted.Machines = subset(t, someFrontEnds, 1, "wanted front ends"), subset(t, someNetworks, 1, "wanted networks")
+		after := Allow(before, wanted)
+		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+			named := Above(after, c.dir) == wanted.Path && slices.Contains(wanted.FrontEnds, c.frontEnd) && c.isIn(wanted.Machines)
+			if !named {
+				return unless(sameRights(had, has), "is not named")
+			}
+			hasOwnEntry := had != nil && sameRights(had, has) && len(had.Machines) > 0
+			return unless(sameRights(has, &wanted) || hasOwnEntry, "lacks the named rights")
+		})
+		if d := cmp.Diff(after, Allow(after, wanted)); d != "" {
+			t.Fatalf("the same command changes the policy again: %s", d)
+		}
+	})
+}
+
+func TestANewGatewayGetsNoMoreThanItsCommandNames(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before := drawPolicy(t)
+		g := Grant{
+			Dirs: subset(t, someDirs, 0, "directories"), Like: rapid.SampledFrom([]fsstate.FrontEnd{0, 0, 100}).Draw(t, "like"),
+			ReadOnly: rapid.Bool().Draw(t, "read-only"), Squash: rapid.SampledFrom([]string{"", "", "none", "root"}).Draw(t, "squash"),
+		}
+		after := AddGateway(before, someFrontEnds[2:], newGateway, g)
+		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+			own := c.host == fsop.Loopback
+			switch {
+			case c.frontEnd != newGateway:
+				return unless(sameRights(had, has), "has other rights")
+			case has == nil:
+				return unless(!own || !slices.Contains(g.Dirs, c.dir), "lacks a named directory")
+			case c.host == someMachine.Key && onlyCertified(has):
+				return unless(sameRights(had, has), "has got a certified machine")
+			case has.Squash == fsstate.SquashNone && g.Squash != "none", g.ReadOnly && !has.ReadOnly:
+				return "ignores a flag"
+			case own && slices.Contains(g.Dirs, Above(after, c.dir)), g.Like != 0, had != nil:
+				return ""
+			}
+			return unless(own && len(Paths(before)) == 1 && len(g.Dirs) == 0 && !bindsToUser(has), "has a right that nobody has named")
+		})
+	})
+}
+
+func TestAnAddedGatewayIsSquashedAndServesItsOwnHost(t *testing.T) {
+	type list = []fsstate.FrontEnd
+	own := func(squash fsstate.Squash, ids ...fsstate.FrontEnd) fsstate.Export {
+		e := fsstate.Export{Path: "/", FrontEnds: ids, Machines: fsop.OwnHost(), Squash: squash}
+		if squash != fsstate.SquashNone {
+			e.AnonUID, e.AnonGID = config.Nobody, config.Nobody
+		}
+		return e
+	}
+	none, root := fsstate.SquashNone, fsstate.SquashRoot
+	shared := fsstate.Export{Path: "/", FrontEnds: list{100}, Machines: []string{"10.0.0.0/8"}}
+	for name, tc := range map[string]struct {
+		have, want []fsstate.Export
+		squash     string
+	}{
+		"the first":           {have: []fsstate.Export{own(none, 100)}, want: []fsstate.Export{own(none, 100), own(root, 900)}},
+		"the next":            {have: []fsstate.Export{own(root, 100)}, want: []fsstate.Export{own(root, 100, 900)}},
+		"with --squash none":  {have: []fsstate.Export{own(root, 100)}, want: []fsstate.Export{own(root, 100), own(none, 900)}, squash: "none"},
+		"in bfsd up":          {have: []fsstate.Export{own(none)}, want: []fsstate.Export{own(root, 900), own(none)}},
+		"beside a shared one": {have: []fsstate.Export{own(root, 100), shared}, want: []fsstate.Export{own(root, 100, 900), shared}},
+		"after an attempt":    {have: []fsstate.Export{own(none, 100, 900)}, want: []fsstate.Export{own(none, 100), own(root, 900)}},
+	} {
+		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Squash: tc.squash})); d != "" {
+			t.Errorf("%s: %s", name, d)
+		}
+	}
+}
+
+func TestADecisionKeepsWhomItNamesAndGivesNobodyMore(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before := drawPolicy(t)
+		d := Decision{FrontEnds: someFrontEnds, Keep: map[fsstate.FrontEnd][]string{}}
+		for _, f := range subset(t, someFrontEnds, 0, "kept front ends") {
+			d.Keep[f] = subset(t, someNetworks, 1, "kept networks")
+		}
+		after, err := Decide(before, d)
+		if err != nil {
+			t.Skip(err)
+		}
+		if _, err := fsop.CheckPolicy(&fsop.Policy{Exports: after}); err != nil || Undecided(after) {
+			t.Fatalf("%+v is invalid or undecided: %v", after, err)
+		}
+		change := Compare(before, after)
+		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+			switch {
+			case !givesNoMore(has, had):
+				return "has gained"
+			case sameRights(had, has):
+				return ""
+			case c.isIn(d.Keep[c.frontEnd]):
+				return "was to be kept"
+			case givesNoMore(had, has):
+				return ""
+			}
+			return unless(change.Loses(c.frontEnd, c.host) && (c.host.IsLoopback() || change.Closes(c.frontEnd)), "loses unnoticed")
+		})
+	})
+}
+
+func TestADecisionEndsTheLeaksOfEarlierReleases(t *testing.T) {
+	type list = []fsstate.FrontEnd
+	bob := func(machines []string, ids ...fsstate.FrontEnd) fsstate.Export {
+		return fsstate.Export{Path: "/", FrontEnds: ids, Machines: machines, Squash: fsstate.SquashAll, AnonUID: 1002, AnonGID: 1002}
+	}
+	network := []string{"10.0.0.0/8"}
+	for name, tc := range map[string]struct{ have, want fsstate.Export }{
+		"for every host":    {fsstate.Export{Path: "/"}, fsstate.Export{Path: "/", Machines: fsop.OwnHost()}},
+		"for any front end": {fsstate.Export{Path: "/", Machines: network}, fsstate.Export{Path: "/", FrontEnds: list{0, 1}, Machines: network}},
+		"a guest as Bob":    {bob(nil, 100, 101), bob(fsop.OwnHost(), 100)},
+	} {
+		have := []fsstate.Export{tc.have}
+		got, err := Decide(have, Decision{FrontEnds: someFrontEnds})
+		if d := cmp.Diff([]fsstate.Export{tc.want}, got); d != "" || err != nil || !Undecided(have) {
+			t.Errorf("%s: undecided: %t, %v %s", name, Undecided(have), err, d)
+		}
+	}
+}
+
+// An operator who edits the policy before the upgrade has not thereby chosen to serve everybody.
+func TestSettingAShownPolicyDecidesNothing(t *testing.T) {
+	cluster, before := new(config.Cluster), []fsstate.Export{{Path: "/"}}
+	shown := Policy(cluster, &fsstate.Policy{Exports: before}).Exports
+	if !slices.Equal(shown[0].Machines, fsop.Everybody()) {
+		t.Errorf("an entry for everybody is shown with the machines %v", shown[0].Machines)
+	}
+	if d := cmp.Diff(before, StillUndecided(before, State(cluster, shown))); d != "" {
+		t.Error(d)
+	}
+}
+
+func TestAClusterFileMeansWhatItMeantToItsRelease(t *testing.T) {
+	own := []fsstate.Export{{Path: "/", Machines: fsop.OwnHost()}}
+	for _, tc := range []struct {
+		level   fsop.Rules
+		written []config.Export
+		want    []fsstate.Export
+	}{
+		{fsop.RulesClosed - 1, nil, nil},
+		{fsop.RulesClosed - 1, []config.Export{{Path: "/"}}, []fsstate.Export{{Path: "/"}}},
+		{fsop.RulesClosed, nil, own},
+		{fsop.RulesClosed, []config.Export{{Path: "/"}}, own},
+	} {
+		if d := cmp.Diff(tc.want, First(&config.Cluster{Rules: uint32(tc.level), Exports: tc.written})); d != "" {
+			t.Errorf("level %d, %v: %s", tc.level, tc.written, d)
+		}
+	}
+}
+
+func TestARestoreKeepsOnlyTheHostsThatItNames(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		before, networks := drawPolicy(t), subset(t, someNetworks, 0, "networks")
+		machines := subset(t, []string{someMachine.Name}, 0, "machines")
+		after, _ := OnlyHosts(before, networks, machines)
+		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+			switch {
+			case c.host == fsop.Loopback, c.isIn(networks):
+				return unless(sameRights(had, has), "has other rights")
+			case c.host == someMachine.Key && len(machines) > 0 && len(Certified(before)) > 0:
+				return unless(sameRights(had, has), "has other rights")
+			}
+			return unless(has == nil, "is not named")
+		})
+	})
+}
+
+func TestAnEntryThatRestrictsGivesNothingByOmission(t *testing.T) {
+	cluster := &config.Cluster{Clients: []config.Client{{ID: 100, Name: "desk"}, {ID: 101, Name: "kiosk"}, {ID: 102, Name: "laptop"}}}
+	desk, kiosk, laptop := []string{"desk"}, []string{"kiosk"}, []string{"laptop"}
+	network := []string{"10.0.0.0/8"}
+	now := []config.Export{{Path: "/", FrontEnds: desk}, {Path: "/", FrontEnds: kiosk, ReadOnly: true}, {Path: "/", FrontEnds: laptop, Squash: "root"}}
+	for _, tc := range []struct {
+		added config.Export
+		field string
+	}{
+		{config.Export{Squash: "root"}, "front_ends"},
+		{config.Export{ReadOnly: true}, "front_ends"},
+		{config.Export{FrontEnds: laptop, ReadOnly: true}, "squash"},
+		{config.Export{FrontEnds: laptop}, "squash"},
+		{config.Export{FrontEnds: kiosk, Squash: "root"}, "read_only"},
+		{config.Export{FrontEnds: desk, Squash: "root"}, ""},
+		{config.Export{FrontEnds: laptop, Squash: "none"}, ""},
+		{config.Export{FrontEnds: kiosk}, ""},
+		{config.Export{Machines: network, ReadOnly: true}, ""},
+	} {
+		tc.added.Path = "/home"
+		written := append(slices.Clone(now), tc.added)
+		field := ""
+		if omitted := Omitted(State(cluster, now), State(cluster, written), written); omitted != nil {
+			field = omitted.Field
+		}
+		if field != tc.field {
+			t.Errorf("%+v: the omitted field is %q, want %q", tc.added, field, tc.field)
+		}
+	}
+}
