@@ -356,7 +356,8 @@ func (r release) compareDirQuotas(t *testing.T, u *cluster) {
 	var then, now map[string]any
 	r.decode(t, "quotas.json", &then)
 	u.decode("quota show", &now)
-	added := cmpopts.IgnoreMapEntries(func(key string, _ any) bool { return key == "snapshot_bytes" })
+	showsSnapshots := strings.Contains(r.file(t, "quotas.json"), "snapshot_bytes") // from release 0.11 on
+	added := cmpopts.IgnoreMapEntries(func(key string, _ any) bool { return key == "snapshot_bytes" && !showsSnapshots })
 	if diff := cmp.Diff(then, now, added); diff != "" {
 		t.Errorf("the quotas (-then +now):\n%s", diff)
 	}
