@@ -86,6 +86,8 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	case *fsop.HeldOrder:
 		say(o.Counts, "quota snapshots --on")
 		say(!o.Counts, "quota snapshots --off")
+	case *fsop.RenewalOrder:
+		say(true, "handles renew")
 	case *fsop.SnapshotOrder:
 		say(o.Create != "", "snapshot create %s", o.Create)
 		if s := o.Schedule; s != nil {

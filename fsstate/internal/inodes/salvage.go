@@ -132,6 +132,7 @@ func (s *salvage) record(ino uint64) *Inode {
 	case n.Removed:
 		return nil
 	case n.Type != fsop.TypeSymlink || v.Has(layout.PageKey(ino, 0)):
+		n.Gen ^= s.State.generationMask(ino)
 		return n
 	}
 	if len(s.entries(ino)) > 0 {

@@ -122,7 +122,7 @@ func (t *Table) Put(n *Inode) {
 }
 
 func (t *Table) putRecord(n *Inode) {
-	t.tree.Put(layout.InodeKey(n.Ino), n.Encode(&t.inodeBuffer))
+	t.tree.Put(layout.InodeKey(n.Ino), t.State.MaskRecord(n.Ino, n.Encode(&t.inodeBuffer)))
 }
 
 // newGeneration returns the generation of a new inode's number. It is derived from the names (Conn)

@@ -25,7 +25,10 @@ func (v View) AnyInode(ino uint64, n *Inode) bool {
 	}
 	b, ok := v.Get(layout.InodeKey(ino))
 	ok = ok && n.Decode(ino, b) && (v.Past == nil || n.Nlink > 0) // see Version.Record
-	if ok && v.Past != nil {                                      // snapshots reserve nothing
+	if ok {
+		n.Gen ^= v.State.generationMask(ino)
+	}
+	if ok && v.Past != nil { // snapshots reserve nothing
 		n.Used, n.Reserved = n.Used-n.Reserved, 0
 	}
 	if v.Needed != nil {

@@ -12,7 +12,8 @@ import (
 // big-endian, in this order, after a magic number that identifies the format. By RulesFirst the
 // record is that of the first releases. By later rules it has another magic number, which those
 // releases refuse, and has the fields from rules on, from RulesAccess on with ahead, and from
-// RulesNarrowNumbers on with the two after that.
+// RulesNarrowNumbers on with the two after that. Once the handles are renewed, it ends with their
+// two fields.
 type Super struct {
 	Last      fsop.Time // of the last operation that may have changed something
 	NextIno   uint64    // never decreases
@@ -36,6 +37,10 @@ type Super struct {
 	FirstNarrowDir uint64 // NextIno when the rules reached RulesNarrowNumbers
 	LastWideLayer  uint64 // the ID of the last snapshot before that
 
+	// Both fields are zero until the handles are renewed (inodes/handles.go).
+	RenewedBelow uint64    // NextIno at that moment
+	RenewalKey   fsop.Seed // secret
+
 	// Not in the record, but computed from the pairs of inodes and member:
 	Held uint64 // bytes that snapshots hold beyond the live files
 	Room uint64 // how many bytes of files the replicas' disks have room for; 0: no limit (member/room.go)
@@ -50,6 +55,7 @@ const (
 	superLenRules   = SuperLen + 4 + 2*8 + len(fsop.Seed{})
 	superLenAccess  = superLenRules + 8
 	superLenNarrow  = superLenAccess + 2*8
+	superLenRenewed = superLenNarrow + 8 + len(fsop.Seed{})
 )
 
 // ErrSuper says that bytes are no record of a superblock.
@@ -80,6 +86,9 @@ func (s *Super) Encode() []byte {
 	if s.Rules >= fsop.RulesNarrowNumbers {
 		b = AppendNumbers(b, &s.FirstNarrowDir, &s.LastWideLayer)
 	}
+	if s.RenewedBelow > 0 {
+		b = append(AppendNumbers(b, &s.RenewedBelow), s.RenewalKey[:]...)
+	}
 	return b
 }
 
@@ -100,6 +109,11 @@ func (s *Super) Decode(b []byte) error {
 		}
 		if s.Rules >= fsop.RulesNarrowNumbers {
 			length = superLenNarrow
+		}
+		if s.Rules >= fsop.RulesRenewal && len(b) == superLenRenewed {
+			s.RenewedBelow = binary.BigEndian.Uint64(b[superLenNarrow:])
+			s.RenewalKey = fsop.Seed(b[superLenNarrow+8:])
+			b = b[:superLenNarrow]
 		}
 		if s.Rules <= fsop.RulesFirst || len(b) != length {
 			return ErrSuper
@@ -128,6 +142,7 @@ func (s *Super) Alone() Super {
 	return Super{
 		Last: s.Last, NextIno: s.NextIno, Bytes: s.Bytes, Inodes: s.Inodes, BytesMax: s.BytesMax, InodesMax: s.InodesMax, Seed: s.Seed,
 		DupMax: s.DupMax, Rules: s.Rules, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead, FirstNarrowDir: s.FirstNarrowDir,
+		RenewedBelow: s.RenewedBelow, RenewalKey: s.RenewalKey,
 	}
 }
 

@@ -98,6 +98,7 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9, EachFiles: 7}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files 7"},
 		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 3, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files none"},
 		{&fsop.SetHeld{Order: order(&fsop.HeldOrder{Replaces: 4}), Signature: signature}, "boss quota snapshots --off"},
+		{&fsop.RenewHandles{Order: order(&fsop.RenewalOrder{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
 		{&fsop.SetKey{Order: order(&fsop.KeyOrder{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
 		{&fsop.SetSettings{Order: order(&fsop.SettingsOrder{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
 		{&fsop.VoteSettings{Configuration: fsop.Configuration{Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},

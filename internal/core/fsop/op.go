@@ -86,6 +86,8 @@ const (
 	KindSetHeld
 	KindSurveyQuotas
 	KindFindQuota
+	KindRenewHandles
+	KindCheckHandles
 	KindEnd
 )
 

@@ -173,4 +173,9 @@ var operations = [KindEnd]operation{
 		func(a *SurveyQuotas) *OpError { return atMost(PathMax, ENAMETOOLONG, "path of %d bytes", len(a.Path)) })),
 	KindFindQuota: from(RulesHeld, describe[FindQuota, FindQuotaResult]("FindQuota", changesNothing,
 		func(a *FindQuota) objects { return objects{&a.Dir} }, nil)),
+	KindRenewHandles: from(RulesRenewal, describe[RenewHandles, RenewHandlesResult]("RenewHandles", changesRights, nil,
+		func(a *RenewHandles) *OpError {
+			return checkSigned("a renewal of handles", a.Order, renewalOrderMax, a.Signature)
+		})),
+	KindCheckHandles: from(RulesRenewal, describe[CheckHandles, CheckHandlesResult]("CheckHandles", changesNothing, nil, nil)),
 }

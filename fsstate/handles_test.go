@@ -1,0 +1,257 @@
+package fsstate
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/test/kit"
+)
+
+var renewalKey = Seed{'k', 'e', 'y'}
+
+func signedRenewal(key []byte) *fsop.RenewHandles {
+	order := fsop.AppendValue(nil, &fsop.RenewalOrder{Key: key})
+	return &fsop.RenewHandles{Order: order, Signature: hashSignature(fsop.RenewalOrderDomain, order)}
+}
+
+// computedHandle is what a reader of cluster.toml can make of an inode number.
+func computedHandle(ino uint64) Handle {
+	seed := testSeed
+	return Handle{Ino: ino, Gen: layout.Generation(&seed, ino)}
+}
+
+// upgradedWorld has /closed/file from the first rules, and the newest rules in force.
+func upgradedWorld(t *testing.T) (w *world, dir, file Handle) {
+	t.Helper()
+	w = newWorld(t, Config{Signed: hashSigned})
+	dir = w.mkdir(alice, w.root(), "closed", 0o700)
+	file = w.create(alice, dir, "file", 0o666)
+	w.write(alice, file, 0, "content")
+	w.fs.Raise(RulesNewest)
+	return w, dir, file
+}
+
+func (w *world) renewHandles() {
+	w.Helper()
+	must[*fsop.RenewHandlesResult](w, superuser, signedRenewal(renewalKey[:]))
+}
+
+func (w *world) needsRenewal() bool {
+	w.Helper()
+	return must[*fsop.CheckHandlesResult](w, superuser, &fsop.CheckHandles{}).Computable
+}
+
+// wantRenewed checks that /closed/file is whole, and that no computed handle leads to it.
+func (w *world) wantRenewed() (file Handle) {
+	w.Helper()
+	file = w.walkTo(alice, w.root(), "closed/file")
+	if got := w.read(file, 0, 100); got != "content" {
+		w.Errorf("the file has %q", got)
+	}
+	for ino := uint64(layout.RootIno + 1); ino < w.fs.state.NextIno; ino++ {
+		w.refuses(bob, ESTALE, &GetAttr{Object: computedHandle(ino)})
+	}
+	w.sound()
+	return file
+}
+
+func TestARenewalEndsComputedHandles(t *testing.T) {
+	w, _, old := upgradedWorld(t)
+	root := w.root()
+	must[*ReadResult](w, bob, &Read{Object: computedHandle(old.Ino), Count: 100})
+	if !w.needsRenewal() {
+		t.Error("the state does not ask for a renewal")
+	}
+	w.renewHandles()
+	file := w.wantRenewed()
+	if w.needsRenewal() || w.root() != root {
+		t.Errorf("the state asks for a renewal: %v; its root was %v, and is %v", w.needsRenewal(), root, w.root())
+	}
+	w.write(alice, file, 0, "content")
+	w.create(alice, root, "later", 0o644)
+	for name, fs := range w.takenOver(w.fs.Snapshot()) {
+		other := &world{TB: t, fs: fs, now: w.now}
+		if got := other.wantRenewed(); got != file {
+			t.Errorf("%s after a change: the handle is %v, and was %v", name, got, file)
+		}
+	}
+}
+
+func TestARenewalNeedsAnOperatorAKeyAndItsFeatureLevel(t *testing.T) {
+	w, _, _ := upgradedWorld(t)
+	forged := signedRenewal(renewalKey[:])
+	forged.Signature[0]++
+	w.refuses(superuser, EPERM, forged)
+	w.refuses(superuser, EINVAL, signedRenewal([]byte("short")))
+	w.renewHandles()
+	w.refuses(superuser, ENOTSYNC, signedRenewal(make([]byte, len(Seed{}))))
+
+	earlier := newWorld(t, Config{Rules: fsop.RulesRenewal - 1, Signed: hashSigned})
+	earlier.refuses(superuser, EBADOP, signedRenewal(renewalKey[:]))
+}
+
+func TestARenewalCoversSnapshotsAndRestores(t *testing.T) {
+	w, dir, _ := upgradedWorld(t)
+	w.takeSnapshot("s")
+	past := w.walkTo(alice, w.root(), ".snapshot/s/closed/file")
+	must[*RemoveResult](w, alice, &Remove{Dir: dir, Name: "file"})
+	must[*RemoveResult](w, alice, &Rmdir{Dir: w.root(), Name: "closed"})
+	w.fs.files.EraseAllRemoved()
+	if !w.needsRenewal() {
+		t.Error("the state overlooks the files of its snapshot")
+	}
+	w.renewHandles()
+	w.refuses(alice, ESTALE, &GetAttr{Object: past})
+	if got := w.read(w.walkTo(alice, w.root(), ".snapshot/s/closed/file"), 0, 100); got != "content" {
+		t.Errorf("the snapshot has %q", got)
+	}
+
+	copied := &world{TB: t, fs: New(Config{}), now: w.now}
+	_, err := w.fs.Snapshot().CopySnapshot("s", copied.fs, func(_, _ []byte) error { return nil })
+	kit.Must(t, err)
+	copied.wantRenewed()
+
+	w.restore("s", "/", "undo")
+	w.wantRenewed()
+}
+
+func TestARenewalCoversRemovedFiles(t *testing.T) {
+	w, dir, old := upgradedWorld(t)
+	w.renewHandles()
+	file := w.wantRenewed()
+	must[*RemoveResult](w, alice, &Remove{Dir: w.walkTo(alice, w.root(), "closed"), Name: "file"})
+	w.refuses(alice, ESTALE, &Lookup{Dir: dir, Name: "file"})
+	w.refuses(bob, ESTALE, &GetAttr{Object: old.Removed()})
+	w.write(alice, file.Removed(), 0, "C")
+	if got := w.read(file.Removed(), 0, 100); got != "Content" {
+		t.Errorf("the removed file has %q", got)
+	}
+}
+
+func TestARenewalReleasesLocks(t *testing.T) {
+	w, dir, old := upgradedWorld(t)
+	other := w.create(alice, dir, "other", 0o666)
+	holder := w.locker("1", 1)
+	holder.takes(old, 0, 1)
+	holder.takes(other, 0, 1)
+	w.locker("2", 2).waits(old, 0, 1)
+	w.renewHandles()
+	for _, path := range []string{"closed/file", "closed/other"} {
+		w.locker("3", 3).takes(w.walkTo(alice, w.root(), path), 0, 1)
+	}
+}
+
+func TestCachesGetOnlyRenewedHandles(t *testing.T) {
+	w, _, old := upgradedWorld(t)
+	w.fs.Effects(false)
+	w.renewHandles()
+	if _, recalls, _ := w.fs.Effects(false); !recalls {
+		t.Error("caches are not told to begin anew")
+	}
+	file := w.wantRenewed()
+	for _, observes := range []bool{false, true} {
+		c, fill := NewCopy(), &fsop.Fill{Object: file, Begin: true}
+		var ask Args = fill
+		if observes {
+			ask = fill.Observe(true)
+		}
+		c.Fill(fill, must[*ObserveResult](w, superuser, ask), always)
+		wantAnswers := func(when string) {
+			t.Helper()
+			op := &Op{Args: &GetAttr{Object: file}}
+			want, _ := w.fs.Query(EncodeOp(op))
+			got, _, _ := c.Try(FirstGateway, op)
+			if got == nil || !bytes.Equal(EncodeResult(got), want) {
+				t.Errorf("%s %v, the cache answers the new handle with %+v", when, ask.Kind(), got)
+			}
+			got, _, _ = c.Try(FirstGateway, &Op{Args: &GetAttr{Object: old}})
+			if got != nil && got.Code() != ESTALE {
+				t.Errorf("%s %v, the cache answers the old handle with %+v", when, ask.Kind(), got)
+			}
+		}
+		wantAnswers("after")
+		write := &Write{Object: file, Data: []byte("content")}
+		must[*WriteResult](w, alice, write)
+		_, _, description := w.fs.Effects(true)
+		c.Apply(&Op{Args: write}, description, func(uint64) Taking { return Take }, func(uint64) {})
+		wantAnswers("after a write and")
+	}
+}
+
+// salvaged returns what Salvage and a backup restore make of a state that has lost one pair.
+func (w *world) salvaged(lost []byte) *world {
+	w.Helper()
+	rest := func(yield func(key, value []byte) bool) {
+		for key, value := range pairsOf(w, w.fs.Snapshot(), nil) {
+			if !bytes.Equal(key, lost) && !yield(key, value) {
+				return
+			}
+		}
+	}
+	fs := New(Config{})
+	rebuilt, _, err := fs.Salvage(rest, func(from, to []byte) bool {
+		return bytes.Compare(from, lost) <= 0 && bytes.Compare(lost, to) <= 0
+	})
+	if err != nil || !rebuilt {
+		w.Fatalf("rebuilt: %v, %v", rebuilt, err)
+	}
+	kit.Must(w, fs.Refound(Config{Rules: RulesNewest}, func(id FrontEnd) FrontEnd { return id }))
+	fs.RenewComputableHandles(Seed{2})
+	return &world{TB: w.TB, fs: fs, now: w.now}
+}
+
+func TestSalvageBringsNoComputableHandleBack(t *testing.T) {
+	w, dir, _ := upgradedWorld(t)
+	victim := w.create(alice, dir, "victim", 0o644)
+	w.renewHandles()
+	file := w.wantRenewed()
+	if got := w.salvaged(layout.InodeKey(victim.Ino).Append(nil)).wantRenewed(); got != file {
+		t.Errorf("the handle is %v, and was %v", got, file)
+	}
+
+	headless := w.salvaged(layout.InodeKey(0).Append(nil)) // which has lost the seed, too
+	headless.refuses(bob, ESTALE, &GetAttr{Object: Handle{Ino: file.Ino, Gen: layout.Generation(new(Seed), file.Ino)}})
+	headless.wantRenewed()
+}
+
+// Any first state derives the generations of its exports from the seed.
+func TestAStateThatBeganLaterNeedsNoRenewal(t *testing.T) {
+	for rules := fsop.RulesData; rules <= RulesNewest; rules++ {
+		w := newWorld(t, Config{Rules: rules, Signed: hashSigned, Exports: []Export{{Path: "/"}, {Path: "/a/b"}}})
+		w.connection(1, 1, 1).call("10.0.0.1", 1, &Create{Dir: w.root(), Name: "file"})
+		w.walkTo(superuser, w.root(), "file")
+		touch := SetAttrs{Atime: fsop.SetTime{How: fsop.TimeServer}}
+		w.now += fsop.Day
+		must[*SetAttrResult](w, superuser, &SetAttr{Object: w.walkTo(superuser, w.root(), "a/b"), Set: touch})
+		w.fs.Raise(RulesNewest)
+		before := w.fs.Root()
+		w.fs.RenewComputableHandles(renewalKey)
+		if w.fs.Root() != before || w.needsRenewal() {
+			t.Errorf("a state that began at feature level %d needs a renewal", rules)
+		}
+	}
+}
+
+// A restore gives directories other generations, so the oldest inodes need not tell.
+func TestOldFilesAreFoundBehindRestoredDirectories(t *testing.T) {
+	w := newWorld(t, Config{Signed: hashSigned})
+	w.now += fsop.Day
+	names := strings.Fields("a b c d e f g h")
+	for _, name := range names {
+		w.mkdir(alice, w.root(), name, 0o755)
+	}
+	w.create(alice, w.root(), "file", 0o644)
+	w.fs.Raise(RulesNewest)
+	w.takeSnapshot("s")
+	for _, name := range names {
+		must[*RemoveResult](w, alice, &Rmdir{Dir: w.root(), Name: name})
+	}
+	w.restore("s", "/", "undo")
+	w.deleteSnapshots("s", "undo")
+	if !w.needsRenewal() {
+		t.Error("the state overlooks the file")
+	}
+}

@@ -1,0 +1,43 @@
+package fsop
+
+// RulesRenewal is the version from which RenewHandles and CheckHandles exist. Caches are not
+// concerned: they get records with the generations in force, and a renewal recalls everything.
+const RulesRenewal Rules = 11
+
+// RenewHandles gives every object but the root directory another handle, also in snapshots, and
+// releases all locks. It is for files from RulesFirst, whose handles follow from the public seed.
+// A state executes it once, so a replayed order does no harm.
+type RenewHandles struct {
+	Order     []byte // an encoded RenewalOrder
+	Signature []byte // of an operator, on RenewalOrderDomain and then Order
+}
+
+// RenewalOrderDomain precedes the order in the signed message, so that the signature is valid for
+// nothing else.
+const RenewalOrderDomain = "bfsd/handles/1 "
+
+const renewalOrderMax = 128
+
+// RenewalOrder is what an operator signs.
+type RenewalOrder struct {
+	Key []byte // as many random bytes as a Seed has. The state has no secret of its own to rely on
+}
+
+// RenewHandlesResult answers RenewHandles: EPERM if no operator signed the order, EINVAL for a key
+// of another length, ENOTSYNC if the handles have been renewed before.
+type RenewHandlesResult struct{ Head }
+
+// CheckHandles asks whether the state needs RenewHandles.
+type CheckHandles struct{}
+
+// CheckHandlesResult answers CheckHandles.
+type CheckHandlesResult struct {
+	Head
+	Computable bool // some file's handle follows from the seed
+}
+
+// Kind implements Args.
+func (*RenewHandles) Kind() Kind { return KindRenewHandles }
+
+// Kind implements Args.
+func (*CheckHandles) Kind() Kind { return KindCheckHandles }
