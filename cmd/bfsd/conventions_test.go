@@ -80,6 +80,7 @@ var conventions = map[string]convention{
 	"quota set":              {0, "--dir /home --max-files 100"},
 	"quota snapshots":        {printsData, ""},
 	"quota off":              {irreversible, ""},
+	"handles renew":          {irreversible, ""},
 	"resize":                 {printsData, "--max-bytes 1GiB"},
 
 	"member list":        {printsData, ""},

@@ -97,7 +97,7 @@ func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
 	tier.Check(t)
 	bfsd := newSampleCluster(t)
 	// These ask only in situations that their own tests make.
-	asking := having(irreversible, "deploy", "snapshot schedule")
+	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew")
 	before := settings(t)
 	for _, name := range asking {
 		typeOnTerminal(t, ".", bfsd+" "+terminal.QuoteAll(lineOf(name)...), "n\n", exit.Usage, "Go on? [y/N]")

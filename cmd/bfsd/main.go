@@ -56,6 +56,7 @@ type cli struct {
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
 	Machine      machineCmd      `cmd:"" group:"limit" help:"List, authorize or revoke client hosts that mount with TLS and have no gateway."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and directories may hold."`
+	Handles      handlesCmd      `cmd:"" group:"limit" help:"Replace the file handles that release 0.1 made."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 
 	Member   memberCmd   `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`

@@ -24,6 +24,8 @@ type FileUse struct {
 	UnboundedDirs  uint64 `json:"unbounded_dirs,omitempty"`   // whose limits of bytes let one directory take all inodes
 	UnguardedDirs  uint64 `json:"unguarded_dirs,omitempty"`   // whose snapshots count for no quota, because the cluster is older than that rule
 
+	ComputableHandles bool `json:"computable_handles,omitempty"` // files of release 0.1 await bfsd handles renew
+
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom
 
@@ -117,6 +119,7 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	median.RefusedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.RefusedDirs })
 	median.UnboundedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnboundedDirs })
 	median.UnguardedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnguardedDirs })
+	median.ComputableHandles = agreedFlag(said, f, func(u *FileUse) bool { return u.ComputableHandles })
 	return &median
 }
 
@@ -128,6 +131,17 @@ func agreedCount(said []*FileUse, f int, count func(*FileUse) uint64) uint64 {
 	}
 	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(count(b), count(a)) })
 	return count(said[f])
+}
+
+// agreedFlag reports whether more than f reports have a flag set.
+func agreedFlag(said []*FileUse, f int, flag func(*FileUse) bool) bool {
+	votes := 0
+	for _, u := range said {
+		if flag(u) {
+			votes++
+		}
+	}
+	return votes > f
 }
 
 // agreedSurplus returns the surplus in which more than f reports name the same snapshots, with the median of their bytes; nil if there is none.

@@ -245,6 +245,9 @@ func (x *examination) states(s Report) {
 		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
 	}
 	x.findings = slices.Concat(x.findings, s.fullDirs(x.Config), s.weakQuotas(x.Config))
+	if found := s.ComputableHandles(x.cluster, x.Config); found != nil {
+		x.findings = append(x.findings, *found)
+	}
 	if open := s.open(); len(open) > 0 {
 		x.find(Warning, numbered(open), fmt.Sprintf(closeAdvice, terminal.Quote(x.Config)), verdict.OpenDoor)
 	}

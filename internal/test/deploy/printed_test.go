@@ -37,6 +37,8 @@ var notTyped = map[string]string{
 	"systemctl edit":   "opens an editor: the histories of internal/admin/rollout follow this advice in their model",
 	"smartctl":         "as dmesg",
 	"timedatectl":      "as dmesg",
+
+	"bfsd handles renew": "needs the data of release 0.1: TestHandlesOfTheFirstReleaseAreRenewed of internal/test/e2e types it",
 }
 
 // The commands besides bfsd's that messages can name. The second kind are also words, or names of

@@ -326,6 +326,9 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
 		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
 	}
+	if r.commit != firstRelease && s.Status(dir).Files().ComputableHandles {
+		t.Error("the replicas ask for new handles, although release 0.1 has made no file")
+	}
 	if r.file(t, "snapshots.json") == "" {
 		return
 	}

@@ -1,0 +1,41 @@
+package main
+
+import (
+	"fmt"
+
+	"bfsd/internal/admin/operator"
+)
+
+type handlesCmd struct {
+	Renew handlesRenewCmd `cmd:"" help:"Replace the file handles that release 0.1 made, which can be computed."`
+}
+
+type handlesRenewCmd struct {
+	operatorFlags
+	yesFlag
+}
+
+func (handlesRenewCmd) Help() string {
+	return `The handles of files that release 0.1 made can be computed from cluster.toml. With one, a user can open a file although its directory is closed. This command gives all files new handles, also in snapshots, and releases all locks. It takes a moment for any number of files, and changes nothing in a cluster that has no such files.
+Unmount the file system on all client hosts first, and stop programs that use the Go package. On a mount that stays, open files and working directories go stale, and what they have not written is lost.`
+}
+
+func (c handlesRenewCmd) operate(p *process, o *operator.Operator) error {
+	computable, err := o.HasComputableHandles()
+	if err != nil {
+		return err
+	}
+	if !computable {
+		fmt.Fprintln(p.stdout, "no file has a handle of release 0.1, so nothing was changed")
+		return nil
+	}
+	err = c.ask(p, "All files get new handles, and all locks are released. All client hosts must have unmounted: open files go stale, and lose what they have not written.")
+	if err != nil {
+		return err
+	}
+	if err := o.RenewHandles(); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.stdout, "all files have new handles; client hosts can mount again")
+	return nil
+}

@@ -1,0 +1,45 @@
+package operator
+
+import (
+	"crypto/rand"
+	"fmt"
+
+	"bfsd/internal/core/fsop"
+)
+
+var errNoRenewal = fmt.Errorf("renewing handles needs feature level %d: finish the upgrade to release 0.12 first; bfsd doctor says what is missing", fsop.RulesRenewal)
+
+// HasComputableHandles reports whether the cluster needs RenewHandles.
+func (o *Operator) HasComputableHandles() (bool, error) {
+	r, err := invoke[*fsop.CheckHandlesResult](o, &fsop.CheckHandles{})
+	if err != nil {
+		return false, err
+	}
+	return r.Computable, o.renewalError(r.Status)
+}
+
+// RenewHandles gives all files other handles, unless that has happened before. Clients must have
+// unmounted.
+func (o *Operator) RenewHandles() error {
+	key := make([]byte, len(fsop.Seed{}))
+	rand.Read(key)
+	order := fsop.AppendValue(nil, &fsop.RenewalOrder{Key: key})
+	r, err := invoke[*fsop.RenewHandlesResult](o, &fsop.RenewHandles{Order: order, Signature: o.sign(fsop.RenewalOrderDomain, order)})
+	if err != nil {
+		return err
+	}
+	return o.renewalError(r.Status)
+}
+
+func (o *Operator) renewalError(s fsop.Status) error {
+	switch s {
+	case fsop.OK, fsop.ENOTSYNC: // another operator was first
+		return nil
+	case fsop.EBADOP:
+		return errNoRenewal
+	case fsop.EPERM:
+		return o.notAnOperator()
+	default:
+		return fmt.Errorf("the replicas refused the command with status %d", s)
+	}
+}
