@@ -25,7 +25,8 @@ type backupRestoreCmd struct {
 	Gateways       []string      `default:"gateway" placeholder:"NAME" help:"As for bfsd init (${default})."`
 	Backups        []string      `default:"backup" placeholder:"NAME" help:"As for bfsd init (${default})."`
 	Operators      []string      `default:"operator" placeholder:"NAME" help:"As for bfsd init (${default})."`
-	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let only NFS clients on these networks mount the replicas directly, as far as the backup's export policy allows."`
+	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"NFS clients on these networks keep what the backup's export policy gives them (default: only each front end's own host does)."`
+	Machines       []string      `nonempty:"" placeholder:"NAME" help:"So do these client hosts of bfsd machine add (default: none)."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
@@ -39,7 +40,7 @@ func (backupRestoreCmd) Help() string {
 
 Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd deploy copies that file to the replicas' data disks, where they free it as they load it; by hand, put it beside cluster.toml. On one machine, bfsd up --dir DIR runs the cluster.
 
-The export policy of the old cluster stays in force, for front ends with the same names. The command names each export that loses one. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
+The export policy of the old cluster stays in force, for front ends with the same names, and for the client hosts in --nfs-clients and --machines: others may have been revoked since. The command names each export that loses a front end, and the hosts that it leaves out. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
 
 Exit code 0: success; 5: the file is damaged, forged or no backup; 1 or 2: any other error, also if --trust names a file with other keys than those that signed the backup.`
 }
@@ -77,7 +78,7 @@ func (c backupRestoreCmd) Run(p *process) error {
 	}
 	v.report.print(p)
 	limits := config.Limits{MaxBytes: uint64(c.MaxBytes), MaxInodes: c.MaxFiles, Duplicates: v.cluster.Limits.Duplicates}
-	cluster, notes, err := dump.NewCluster(p.ctx, clusterdir.Plan(flags), limits, v.cluster, v.State, in.Pages)
+	cluster, notes, err := dump.NewCluster(p.ctx, clusterdir.Plan(flags), c.Machines, limits, v.cluster, v.State, in.Pages)
 	if err != nil {
 		return err
 	}

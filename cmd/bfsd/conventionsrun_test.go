@@ -34,7 +34,7 @@ func newSampleCluster(t *testing.T) (bfsd string) {
 	for _, line := range []string{
 		"snapshot schedule --off", "gateway add mover", "gateway add desk", "operator add bob", "backup add-key offsite",
 		"put --key gateway-103/key many /home", "snapshot create first", "quota set --default --max-files 1000",
-		"tls enable gateway files.example", "machine add kiosk --read-only", "backup create --output backup.tar", "mirror --dir mirror",
+		"tls enable gateway files.example", "machine add kiosk --export / --read-only", "backup create --output backup.tar", "mirror --dir mirror",
 	} {
 		cliOK(t, strings.Fields(line)...)
 	}

@@ -17,14 +17,14 @@ import (
 )
 
 type exportPolicyUpgradeCmd struct {
-	Keep  []string `sep:"none" nonempty:"" placeholder:"FRONT-END[=HOSTS]" help:"These addresses, networks or hosts with certificates keep their rights at this gateway or replica: desk=10.1.0.0/16,10.2.3.4. Without any, its own host does."`
+	Keep  []string `name:"keep-hosts" sep:"none" nonempty:"" placeholder:"FRONT-END[=HOSTS]" help:"These addresses, networks or hosts with certificates keep their rights at this gateway or replica: desk=10.1.0.0/16,10.2.3.4. Without any, its own host does."`
 	Force bool     `help:"Lock out hosts that may have mounted. They lose what they have not written yet."`
 	yesFlag
 	operatorFlags
 }
 
 func (exportPolicyUpgradeCmd) Help() string {
-	return `An upgraded cluster keeps its feature level until this command has replaced three kinds of entries. One without machines then serves only each front end's own host. One with networks and no front_ends serves only the replicas. One that is bound to a user serves only its first gateway. Hosts in --keep keep what they have.
+	return `An upgraded cluster keeps its feature level until this command has replaced three kinds of entries. One without machines then serves only each front end's own host. One with networks and no front_ends serves only the replicas. One that is bound to a user serves only its first gateway. Hosts in --keep-hosts keep what they have.
 
 The command lists whom that would lock out, and refuses if they may have mounted. It also works before the replicas are upgraded. bfsd deploy and bfsd up run it if nobody would be locked out.`
 }
@@ -111,17 +111,17 @@ func printLockouts(w io.Writer, u *operator.Upgrade) {
 func keepAdvice(file string, u *operator.Upgrade, kept ...string) string {
 	var flags []string
 	for _, flag := range kept {
-		flags = append(flags, "--keep", flag)
+		flags = append(flags, "--keep-hosts", flag)
 	}
 	hint := "To keep them, with the rights that they have"
 	for _, l := range u.Lockouts {
 		if l.OwnHost {
-			flags = append(flags, "--keep", l.FrontEnd)
+			flags = append(flags, "--keep-hosts", l.FrontEnd)
 		}
 		if len(l.Hosts) > 0 {
-			flags = append(flags, "--keep", l.FrontEnd+"="+strings.Join(l.Hosts, ","))
+			flags = append(flags, "--keep-hosts", l.FrontEnd+"="+strings.Join(l.Hosts, ","))
 		} else if l.Unknown {
-			flags = append(flags, "--keep", l.FrontEnd+"=NETWORK")
+			flags = append(flags, "--keep-hosts", l.FrontEnd+"=NETWORK")
 		}
 		if l.Unknown {
 			hint = "Only hosts that have lately changed or locked files are known, so add the others, or name their networks. To keep them, with the rights that they have"

@@ -26,7 +26,7 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is unavailable, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow, or files of release 0.1 await new handles. With --watch it is 0.`
+Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is unavailable, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow, or an upgrade awaits bfsd export-policy upgrade, or files of release 0.1 await new handles. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {
@@ -56,6 +56,9 @@ func (c statusCmd) Run(p *process) error {
 	case !report.Verdict.Serves():
 		return exit.With(exit.NoQuorum, fmt.Errorf(
 			"%s: %s; for advice: bfsd doctor --config %s", report.Verdict.Standstill(), strings.Join(report.Verdict.Reasons(), "; "), terminal.Quote(c.Config)))
+	}
+	if report.Held() {
+		return fmt.Errorf("%s. Decide with:\n  %s", doctor.HeldText, doctor.UpgradeCommand(c.Config))
 	}
 	if found := report.ComputableHandles(cluster, c.Config); found != nil && found.Severity == doctor.Wrong {
 		return fmt.Errorf("%s. %s", found.What, found.Advice)

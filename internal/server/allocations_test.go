@@ -14,6 +14,7 @@ import (
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/race"
 	"bfsd/internal/test/world"
+	"bfsd/replica/config"
 )
 
 func TestAGatewayAllocatesLittleForACall(t *testing.T) {
@@ -37,10 +38,14 @@ func limitAllocations(t *testing.T, code *regexp.Regexp, limits map[string]alloc
 	defer func(rate int) { runtime.MemProfileRate = rate }(runtime.MemProfileRate)
 	runtime.MemProfileRate = 0
 
-	world.Run(t, world.Options{Empty: true, Even: true, Gateways: []string{"a"}}, func(t *testing.T, w *world.World) {
+	// A world has no loopback. A call from its desk costs what one from there does.
+	admitDesk := func(c *config.Cluster) {
+		c.Exports = append(c.Exports, config.Export{Path: "/", FrontEnds: []string{"a"}, Machines: []string{"192.0.2.100"}})
+	}
+	world.Run(t, world.Options{Empty: true, Even: true, Gateways: []string{"a"}, Cluster: admitDesk}, func(t *testing.T, w *world.World) {
 		awaitSettings(w)
 		_, root := w.Gateways[0].Mount()
-		c := mountAsLinux(t, w.Gateways[0])
+		c := mountAsLinux(t, w, w.Gateways[0])
 		w.Until("a cache that answers", func() bool {
 			c.getAttr(openFile{fh: root})
 			return cacheMetrics(t, w.Gateways[0])["hits_total"] > 0

@@ -51,8 +51,8 @@ var (
 	openOwner    = items{0, 0, "open id:0123456789abcdef"}
 )
 
-func mountAsLinux(t *testing.T, g *world.Gateway) *linuxClient {
-	c := &linuxClient{t: t, rpc: rpc.NewClient(must(g.Machine.Start().Dial(t.Context(), g.NFS))(t))}
+func mountAsLinux(t *testing.T, w *world.World, g *world.Gateway) *linuxClient {
+	c := &linuxClient{t: t, rpc: rpc.NewClient(must(w.Dial(t.Context(), g.NFS))(t))}
 	t.Cleanup(func() { c.rpc.Close() })
 	idAndSequence := c.compound(items{opExchangeID, 1, 1, "Linux NFSv4.2 desk", 0, 0, 0}).Fixed(12)
 	channel := items{0, 1 << 20, 1 << 20, 7584, 8, 64, 0}

@@ -11,7 +11,7 @@ import (
 
 func addGateway(t *testing.T, o *operator.Operator, name string) {
 	t.Helper()
-	if _, _, err := o.AddClient(config.Client{Name: name}, nil); err != nil {
+	if _, _, err := o.AddGranted(config.Client{Name: name}, nil, operator.Grant{Squash: config.SquashNone}); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/fsclient"
@@ -17,24 +18,61 @@ type markingBackend struct {
 	*fsclient.Follower
 	own *callers.OwnHost
 
-	inForce atomic.Bool // the feature level is known to have the mark
+	inForce atomic.Bool               // the feature level is known to have the mark
+	tooLow  atomic.Pointer[time.Time] // when it last had not
 }
+
+// levelRetry is how long operations then stay unmarked. No mount depends on the mark when the level
+// rises, because the operator's decision has named its address.
+const levelRetry = time.Second
 
 // Invoke implements nfs.Backend.
 func (b *markingBackend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
+	if !b.isOwn(op) {
+		return b.Follower.Invoke(ctx, op)
+	}
+	if err := b.askLevel(ctx); err != nil {
+		return nil, nil, err
+	}
 	return b.Follower.Invoke(ctx, b.marked(op))
 }
 
 // Guess implements fsop.Guesser.
-func (b *markingBackend) Guess(op *fsop.Op) fsop.Result { return b.Follower.Guess(b.marked(op)) }
+func (b *markingBackend) Guess(op *fsop.Op) fsop.Result {
+	if b.isOwn(op) {
+		op = b.marked(op)
+	}
+	return b.Follower.Guess(op)
+}
 
 func (b *markingBackend) isOwn(op *fsop.Op) bool {
+	if op.Machine == "" {
+		return false
+	}
 	host, err := netip.ParseAddr(op.Machine)
 	return err == nil && !host.IsLoopback() && b.own.Has(host)
 }
 
+// askLevel finds out whether the mark is in force, by a query that came with the same level.
+func (b *markingBackend) askLevel(ctx context.Context) error {
+	at := b.tooLow.Load()
+	if b.inForce.Load() || (at != nil && time.Since(*at) < levelRetry) {
+		return nil
+	}
+	r, _, err := b.Follower.Invoke(ctx, &fsop.Op{Args: &fsop.CheckHandles{}})
+	switch {
+	case err != nil:
+		return err
+	case r.Code() == fsop.OK:
+		b.inForce.Store(true)
+	default:
+		b.tooLow.Store(new(time.Now()))
+	}
+	return nil
+}
+
 func (b *markingBackend) marked(op *fsop.Op) *fsop.Op {
-	if op.Machine == "" || !b.inForce.Load() || !b.isOwn(op) {
+	if !b.inForce.Load() {
 		return op
 	}
 	marked := *op

@@ -112,7 +112,7 @@ func (o *Operator) keptHosts(policy []fsstate.Export, keep map[string][]string) 
 				entries, err = exports.Networks([]string{host})
 			}
 			if err != nil {
-				return nil, exit.With(exit.Usage, fmt.Errorf("--keep: %w", err))
+				return nil, exit.With(exit.Usage, fmt.Errorf("--keep-hosts: %w", err))
 			}
 			kept[ids[0]] = append(kept[ids[0]], entries...)
 		}
@@ -162,7 +162,7 @@ func (o *Operator) recentHosts() (map[fsstate.FrontEnd][]netip.Addr, error) {
 	return seen, nil
 }
 
-// hostNames returns hosts as --keep takes them. It leaves out the keys of revoked machines.
+// hostNames returns hosts as --keep-hosts takes them. It leaves out the keys of revoked machines.
 func hostNames(policy []fsstate.Export, hosts []netip.Addr) (names []string) {
 	slices.SortFunc(hosts, netip.Addr.Compare)
 	machines := exports.Certified(policy)

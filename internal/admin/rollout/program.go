@@ -80,4 +80,4 @@ func (r release) before(other release) bool { return r != nil && slices.Compare(
 func (r release) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 
 // firstWithLevel has the release that brought each feature level. Earlier ones do not start at it.
-var firstWithLevel = map[uint32]release{2: {0, 2}, 3: {0, 3}, 4: {0, 4}, 5: {0, 5}, 6: {0, 7}, 7: {0, 8}, 8: {0, 9}, 9: {0, 10}, 10: {0, 11}}
+var firstWithLevel = map[uint32]release{2: {0, 2}, 3: {0, 3}, 4: {0, 4}, 5: {0, 5}, 6: {0, 7}, 7: {0, 8}, 8: {0, 9}, 9: {0, 10}, 10: {0, 11}, 11: {0, 12}}

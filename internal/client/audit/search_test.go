@@ -134,7 +134,7 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 
 func TestTheUserIsTheOneBeforeSquashing(t *testing.T) {
 	s := newSite(t, true)
-	order := fsop.PolicyOrder{Exports: []fsop.Export{{Path: "/", Squash: fsop.SquashAll, AnonUID: 65534}}}
+	order := fsop.PolicyOrder{Exports: []fsop.Export{{Path: "/", Squash: fsop.SquashAll, AnonUID: 65534, Machines: fsop.Everybody()}}}
 	s.must(&fsop.SetPolicy{Order: fsop.AppendValue(nil, &order), Signature: signature})
 	s.uid = 1001
 	s.do("make /f")
