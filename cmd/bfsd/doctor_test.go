@@ -70,30 +70,24 @@ func TestDoctorOnARealCluster(t *testing.T) {
 	}
 }
 
-func TestDoctorNamesAnOperatorsKeyThatAFileHasReplaced(t *testing.T) {
+func TestDoctorNamesAKeyThatAFileCannotReplace(t *testing.T) {
 	tier.Long(t)
 	s, dir := harness.Local(t), t.TempDir()
 	up, addr := harness.StartUp(s, dir)
-	present, old := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "old.toml")
+	present := filepath.Join(dir, "cluster.toml")
 	cliOK(t, "gateway", "add", "laptop", "--config", present) // which waits until the state lists the clients
 	cluster, err := config.Load(present)
 	kit.Must(t, err)
 	operator := cluster.Clients[slices.IndexFunc(cluster.Clients, func(c config.Client) bool { return c.Operator })]
 	text := kit.Read(t, present)
-	kit.Write(t, old, text, 0o644)
 	kit.Write(t, present, strings.Replace(text, operator.Key.String(), auth.GenerateKey().Public().String(), 1), 0o644)
-	var said string
-	isOutdated := func(file string) bool {
-		_, said, _ = cliRun(t, "doctor", "--codes", "--config", file)
-		return strings.Contains(said, "\noutdated-config wrong ")
-	}
-	if isOutdated(present) || isOutdated(old) {
-		t.Fatalf("before the replicas have the new key:\n%s", said)
-	}
 	up.Stop()
 	s.Start("up", "--dir", dir, "--nfs", addr)
-	harness.Await(t, "doctor to object", func() bool { return isOutdated(old) }, func() string { return said })
-	if isOutdated(present) {
-		t.Errorf("with the advised file:\n%s", said)
-	}
+	var said string
+	harness.Await(t, "doctor to object", func() bool {
+		_, said, _ = cliRun(t, "doctor", "--config", present)
+		return strings.Count(said, "has another key in the cluster, which no file changes: run bfsd key replace") == 4
+	}, func() string { return said })
+	kit.Write(t, present, text, 0o644)
+	cliOK(t, "gateway", "remove", "laptop", "--config", present)
 }

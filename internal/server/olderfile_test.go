@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,8 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -49,7 +52,7 @@ func TestNewReplicasUndoNoSettings(t *testing.T) {
 			t.Errorf("a file with other tunables: %v", err)
 		}
 		s.save(s.Cluster)
-		if got := strings.Join(must(op.SaveSettings())(t), ", "); got != "max_bytes, client 103 (laptop), client 110 (revoked)" {
+		if got := strings.Join(must(op.SaveSettings())(t), ", "); got != "max_bytes, client 110 (revoked)" {
 			t.Errorf("the older file is corrected in %q", got)
 		}
 		s.Cluster = s.file()
@@ -87,6 +90,31 @@ func TestCommandsTakeTheClientsFromTheState(t *testing.T) {
 	})
 }
 
+// The replicas restart with a file that lacks one gateway and has another, which is no member.
+func TestAnOldFileNeitherDropsNorRevivesAGateway(t *testing.T) {
+	simulate(t, func(t *testing.T, s *site) {
+		s.start(s.Cluster, 0, 1, 2, 3)
+		op := s.operator("op1")
+		addGateway(t, op, "laptop")
+		want := must(op.Clients())(t)
+		old := s.file()
+		old.Clients = slices.DeleteFunc(old.Clients, func(c config.Client) bool { return c.Name == "desk" })
+		old.Clients = append(old.Clients, config.Client{ID: 110, Name: "deleted", Key: auth.GenerateKey().Public()})
+		old.Limits.MaxBytes *= 2
+		s.restart(old, 0, 1, 2, 3)
+		s.Await(func() error {
+			if s.Replicas[0].Published().Files.BytesMax != old.Limits.MaxBytes {
+				return errors.New("the file is not taken over")
+			}
+			return nil
+		})
+		if got := must(op.Clients())(t); !reflect.DeepEqual(got, want) {
+			t.Errorf("the clients are %+v, want %+v", got, want)
+		}
+		s.work(s.gateway(s.file(), s.key("desk")).Member, 1)
+	})
+}
+
 // The steps of docs/security.md, with a file from before the lost operator's change of replicas.
 func TestALostOperatorIsReplacedAfterAChange(t *testing.T) {
 	tier.Long(t)
@@ -94,13 +122,13 @@ func TestALostOperatorIsReplacedAfterAChange(t *testing.T) {
 		s.change(4)
 		file := s.file()
 		s.Dir = t.TempDir() // another machine, which has no chain
-		successor := must(operator.Client(file, "op1"))(t)
-		key := auth.Identity{Cluster: file.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: 110}, Key: auth.GenerateKey()}
-		successor.ID, successor.Key = 110, key.Key.Public()
+		key := auth.Identity{Cluster: file.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: 123_456}, Key: auth.GenerateKey()}
+		heir := config.Client{ID: 123_456, Name: fsop.HeirName(fsop.Time(time.Now().UnixNano())), Operator: true, Key: key.Key.Public()}
+		file.Clients = append(slices.DeleteFunc(file.Clients, func(c config.Client) bool { return c.Operator }), heir)
 		s.save(file)
-		must(0, os.Mkdir(filepath.Dir(s.keyFile("op1")), 0o700))(t)
-		must(0, auth.WriteKeyFile(s.keyFile("op1"), key, nil))(t)
+		must(0, os.Mkdir(filepath.Dir(s.keyFile(heir.Name)), 0o700))(t)
+		must(0, auth.WriteKeyFile(s.keyFile(heir.Name), key, nil))(t)
 		s.restart(file, 0, 1, 2, 3)
-		addGateway(t, s.operator("op1"), "laptop")
+		addGateway(t, s.operator(heir.Name), "laptop")
 	})
 }

@@ -91,6 +91,9 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		r.Status = fsop.EINVAL
 		return r
 	}
+	if t.roster.Settings.IgnoresFiles(t.super.Rules) {
+		return t.voteWithoutMembers(via, a.Configuration, vote)
+	}
 	next := new(fsop.Settings)
 	if t.roster.Settings != nil {
 		*next = *t.roster.Settings
@@ -108,7 +111,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		return r
 	}
 	t.storeParts(voteOf(via), vote)
-	if t.votesFor(sum) <= 2*((t.Replicas-1)/3) {
+	if !t.hasQuorum(func(c fsop.Configuration) bool { return normal(c, t.roster.Key).Digest() == sum }) {
 		return r
 	}
 	next.Version++
@@ -120,33 +123,42 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 	if remembers {
 		t.recordRevoked(before)
 	}
-	if !next.Resized.Bytes && t.super.LimitsFit(configured.MaxBytes, 0) {
-		t.super.SetLimits(configured.MaxBytes, 0)
-	}
-	if !next.Resized.Inodes && t.super.LimitsFit(0, configured.MaxInodes) {
-		t.super.SetLimits(0, configured.MaxInodes)
-	}
-	t.tree.DeleteRange(settingsKey(settingsVotes), settingsKey(^uint64(0)))
+	t.closeVote(next)
 	if r.Version > 0 {
-		t.Command.Order = "the replicas have taken over an edited cluster.toml"
+		t.Command.Order = editedFile
 	}
 	r.Version, r.Taken = next.Version, true
 	return r
+}
+
+// editedFile is the audit log's text for a file that has taken effect.
+const editedFile = "the replicas have taken over an edited cluster.toml"
+
+// closeVote applies the limits of the configuration that was just taken over, and drops all votes.
+func (t *Table) closeVote(s *fsop.Settings) {
+	if !s.Resized.Bytes && t.super.LimitsFit(s.Taken.MaxBytes, 0) {
+		t.super.SetLimits(s.Taken.MaxBytes, 0)
+	}
+	if !s.Resized.Inodes && t.super.LimitsFit(0, s.Taken.MaxInodes) {
+		t.super.SetLimits(0, s.Taken.MaxInodes)
+	}
+	t.tree.DeleteRange(settingsKey(settingsVotes), settingsKey(^uint64(0)))
 }
 
 // voteOf returns the first part of the configuration that a replica votes for. It is stored whole,
 // not as a digest, because an order may replace a key after the vote.
 func voteOf(replica fsop.FrontEnd) uint64 { return settingsVotes + uint64(replica)*fsop.SettingsParts }
 
-func (t *Table) votesFor(sum [32]byte) int {
+// hasQuorum reports whether 2f+1 replicas have a vote that agrees.
+func (t *Table) hasQuorum(agrees func(fsop.Configuration) bool) bool {
 	votes := 0
 	for i := range t.Replicas {
 		var c fsop.Configuration
-		if b := loadParts(t.tree.Reader(), voteOf(fsop.FrontEnd(i))); b != nil && fsop.DecodeAll(b, &c) == nil && normal(c, t.roster.Key).Digest() == sum {
+		if b := loadParts(t.tree.Reader(), voteOf(fsop.FrontEnd(i))); b != nil && fsop.DecodeAll(b, &c) == nil && agrees(c) {
 			votes++
 		}
 	}
-	return votes
+	return votes > 2*((t.Replicas-1)/3)
 }
 
 // GetSettings answers fsop.GetSettings.

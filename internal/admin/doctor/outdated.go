@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/fsop"
@@ -15,6 +16,10 @@ import (
 func (x *examination) outdatedFile(all Report) {
 	// Other machines have no use for the entries of later clients, and give their file to nobody.
 	forReplicas := x.ID != nil || x.besideOperator()
+	if all.IgnoresFiles() {
+		x.ignoredFile(all, forReplicas)
+		return
+	}
 	former := all.vouchedClients(x.file, formerOperator)
 	dropped := all.vouchedClients(x.file, droppedOperators)
 	if len(former) > 0 && (forReplicas || len(dropped) > 0) {
@@ -23,7 +28,7 @@ func (x *examination) outdatedFile(all Report) {
 			"%s is outdated: its operator %s has lost its access", x.Config, listed(former))
 		return
 	}
-	const advice = "Unless you mean that, it is outdated: copy their [[client]] entries from the newest cluster.toml, such as a replica's."
+	const advice = copyEntries + " To revoke one, use bfsd gateway remove."
 	if forReplicas && len(dropped) > 0 && !isRescue(x.file, all.vouchedClients(x.file, newOperators)) {
 		x.findCoded(dropsOperators, Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
 	}
@@ -35,6 +40,79 @@ func (x *examination) outdatedFile(all Report) {
 		x.find(Warning, "configuration", advice,
 			"%s lacks the clients %s, which lose their access once %d replicas have it", x.Config, listed(lacking), x.cluster.Quorum())
 	}
+}
+
+const copyEntries = "It is outdated: copy their [[client]] entries from the newest cluster.toml."
+
+// ignoredFile is outdatedFile for a cluster whose members no file changes.
+func (x *examination) ignoredFile(all Report, forReplicas bool) {
+	if all.IsPendingRescue(x.file) {
+		return
+	}
+	if all.Supersedes(x.file) {
+		x.findCoded(outdatedConfig, Wrong, "configuration", "Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
+			"If no operator's key is left, or this rescue has expired, run bfsd rescue begin.",
+			"%s is outdated: it has none of the present operators", x.Config)
+		return
+	}
+	strangers := all.Strangers(x.file)
+	if forReplicas && len(strangers) > 0 {
+		x.find(Warning, "configuration", "No file adds a client. Delete their entries, and use bfsd gateway add, bfsd operator add or bfsd backup add-key.",
+			"%s lists the clients %s, which have no access", x.Config, listed(strangers))
+	}
+	_, lacking := all.CompareClients(x.file)
+	if x.besideOperator() && len(lacking) > 0 {
+		x.find(Warning, "configuration", copyEntries+" No file revokes a client: use bfsd gateway remove.",
+			"%s lacks the clients %s, which keep their access", x.Config, listed(lacking))
+	}
+}
+
+// IsPendingRescue reports whether a file is that of a rescue which may yet take effect.
+func (s Report) IsPendingRescue(file *config.Cluster) bool {
+	strangers := s.Strangers(file)
+	return len(operatorsOf(file)) == 1 && slices.ContainsFunc(file.Clients, func(c config.Client) bool {
+		m := fsop.Member{ID: fsop.FrontEnd(c.ID), Name: c.Name, Operator: c.Operator}
+		return slices.Contains(strangers, uint32(c.ID)) && fsop.IsFreshHeir(&m, fsop.Time(time.Now().UnixNano()))
+	})
+}
+
+// IgnoresFiles reports whether only signed commands and rescues change the cluster's members.
+func (s Report) IgnoresFiles() bool {
+	hasOperator := func(r *Replica) bool { return r.Clients != nil && len(r.Clients.Operators) > 0 }
+	return fsop.Rules(s.Level()) >= fsop.RulesSignedMembers && s.Vouch(hasOperator)
+}
+
+// Supersedes reports whether the replicas refuse a whole file, as one from before a rescue.
+func (s Report) Supersedes(file *config.Cluster) bool {
+	if !s.IgnoresFiles() {
+		return len(s.vouchedClients(file, formerOperator)) > 0
+	}
+	var entries []fsop.Member
+	for _, c := range file.Clients {
+		entries = append(entries, fsop.Member{ID: fsop.FrontEnd(c.ID), Operator: c.Operator, Key: c.Key.Bytes()})
+	}
+	return s.Vouch(func(r *Replica) bool {
+		if r.Clients == nil {
+			return false
+		}
+		settings := fsop.Settings{Members: asMembers(slices.Concat(r.Clients.Operators, r.Clients.Appointed), true)}
+		return settings.Supersedes(entries, fsop.Revoked(r.Clients.Revoked))
+	})
+}
+
+// Strangers returns the clients of a file that the replicas neither accept nor have revoked for good.
+func (s Report) Strangers(file *config.Cluster) []uint32 {
+	return s.vouchedClients(file, func(file *config.Cluster, now *observe.ClientStatus) (strangers []uint32) {
+		complete := max(len(now.Configured), len(now.Added), len(now.Removed)) < observe.GatewaysMax
+		known := slices.Concat(now.Configured, now.Added, now.Removed)
+		for _, c := range file.Clients {
+			id := uint32(c.ID)
+			if id > now.Highest || (complete && !slices.Contains(known, id)) {
+				strangers = append(strangers, id)
+			}
+		}
+		return strangers
+	})
 }
 
 // CompareClients returns a file's operator that has lost its access, and the clients in force that

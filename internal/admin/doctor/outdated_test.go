@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -70,6 +72,40 @@ func TestAFileThatChangesOperatorsIsJudgedAtAReplica(t *testing.T) {
 			x.outdatedFile(report)
 			if got := fmt.Sprint(x.findings); !strings.Contains(got, want) {
 				t.Errorf("operators %v: got %s, want %s", operators, got, want)
+			}
+		}
+	}
+}
+
+func TestAFileThatChangesNoMemberIsNamed(t *testing.T) {
+	// Commands have added the operator 103, and removed 104.
+	now := &observe.ClientStatus{
+		Operators: []uint32{102, 103}, Configured: []uint32{100, 102}, Added: []uint32{103},
+		Appointed: []uint32{102}, Removed: []uint32{104}, Highest: 104,
+	}
+	report := Report{Replicas: make([]Replica, 4)}
+	for i := range 2 {
+		report.Replicas[i].Up, report.Replicas[i].Clients = true, now
+		report.Replicas[i].Rules = &observe.RulesStatus{InForce: uint32(fsop.RulesSignedMembers)}
+	}
+	admin := t.TempDir()
+	kit.Must(t, os.Mkdir(filepath.Join(admin, "operator-102"), 0o700))
+	desk, ann, bob := config.Client{ID: 100}, config.Client{ID: 102, Operator: true}, config.Client{ID: 103, Operator: true}
+	heir := func(age time.Duration) config.Client {
+		return config.Client{ID: 123_456, Operator: true, Name: fsop.HeirName(fsop.Time(time.Now().Add(-age).UnixNano()))}
+	}
+	for want, files := range map[string][][]config.Client{
+		"[]":                                   {{desk, ann, bob}, {desk, ann, bob, {ID: 104}}, {heir(0)}},
+		"lacks the clients 103, which keep":    {{desk, ann}},
+		"lists the clients 101, which have no": {{desk, {ID: 101}, ann, bob}},
+		"it has none of the present operators": {{desk}, {desk, {ID: 104, Operator: true}}, {heir(25 * time.Hour)}},
+	} {
+		for _, clients := range files {
+			file := &config.Cluster{Clients: clients}
+			x := examination{Options: Options{Config: filepath.Join(admin, "cluster.toml")}, file: file, cluster: file}
+			x.outdatedFile(report)
+			if got := fmt.Sprint(x.findings); !strings.Contains(got, want) {
+				t.Errorf("clients %v: got %s, want %s", clients, got, want)
 			}
 		}
 	}

@@ -7,15 +7,15 @@ import (
 )
 
 // Settings list the clients of the cluster. They begin with what the replicas' cluster.toml files
-// say, and change by orders, and when a quorum of those files changes (VoteSettings). They are
-// immutable.
+// say, and change by orders and by rescues. Unless IgnoresFiles, they also change with a quorum of
+// those files (VoteSettings). They are immutable.
 type Settings struct {
 	Version uint64        // the number of changes, from 1
 	Members []Member      // by number
 	Highest FrontEnd      // the highest number ever given: export policies and replies refer to numbers, so none is reused
 	Removed []FrontEnd    // by orders, after an order gave them a key, or as operators (RulesRevoked): no file restores them
 	Resized Resized       // which limits an order has set: it overrides the file
-	Taken   Configuration // cluster.toml as it was taken over last
+	Taken   Configuration // cluster.toml as it was taken over last; once IgnoresFiles, only rescues change its members
 }
 
 // Resized names limits.

@@ -52,7 +52,8 @@ type GetSettingsResult struct {
 // VoteSettings is how cluster.toml gets into the state. Each replica's own front end reports the
 // replica's file. When a quorum has reported the same, and it differs from what was taken over
 // last, its changes take effect, at one point of the order. So new clusters, and those of earlier
-// releases, get their settings, and an edited file takes effect on all replicas at once.
+// releases, get their settings, and an edited file takes effect on all replicas at once. See
+// Settings.IgnoresFiles for when its members do not.
 type VoteSettings struct {
 	Configuration Configuration
 }

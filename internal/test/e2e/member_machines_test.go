@@ -72,15 +72,16 @@ func TestAChangeOfReplicasStopsBeforeItHarmsUsers(t *testing.T) {
 	move := "member move --hosts " + c.machines(4)
 	c.edit(func(file *config.Cluster) {
 		file.Durability, file.Clients[1].Key = config.OS, auth.GenerateKey().Public()
+		file.Limits.MaxInodes++
 	})
 	c.refused(move, `the cluster runs with "disk"`)
 	c.edit(func(file *config.Cluster) { file.Durability = config.Disk })
 	older := c.carry()
-	n := toStart.FindStringSubmatch(c.types(move+" --prepare", "differed from the cluster in client 101"))
+	n := toStart.FindStringSubmatch(c.types(move+" --prepare", "differed from the cluster in max_inodes, client 101"))
 	machine := c.carry(n[3])
 	c.must(os.Rename(filepath.Join(older, "cluster.toml"), filepath.Join(machine, "cluster.toml")))
 	c.startMember(n[1], n[2], machine)
-	c.refusedWith(move, "the file of the new replica 0 differs from the cluster in client 101")
+	c.refusedWith(move, "the file of the new replica 0 differs from the cluster in max_inodes")
 	c.members[n[2]].Kill()
 	c.must(os.Rename(filepath.Join(c.carry(), "cluster.toml"), filepath.Join(machine, "cluster.toml")))
 

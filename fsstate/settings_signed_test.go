@@ -1,0 +1,185 @@
+package fsstate
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/test/kit"
+)
+
+const noon = 1_800_000_000 * fsop.Second
+
+func heirOf(id FrontEnd, begun Time) Member {
+	return rescueAs(fsop.FirstRescuer+id, fsop.HeirName(begun))
+}
+
+// voteAt gives some replicas a file, and returns the last status.
+func voteAt(t *testing.T, fs *FS, now Time, file Configuration, replicas ...FrontEnd) (last Status) {
+	t.Helper()
+	for _, via := range replicas {
+		r, err := DecodeResult(KindVoteSettings, fs.ExecuteFrom(via, EncodeOp(&Op{Args: &VoteSettings{Configuration: file}}), now))
+		kit.Must(t, err)
+		wantSound(t, fs.Snapshot())
+		last = r.Code()
+	}
+	return last
+}
+
+func wantMembers(t *testing.T, fs *FS, want ...Member) {
+	t.Helper()
+	if diff := cmp.Diff(want, reloaded(t, fs).Settings().Members); diff != "" {
+		t.Errorf("the members (-want +got):\n%s", diff)
+	}
+}
+
+func mustOrder(t *testing.T, fs *FS, key string, o SettingsOrder) {
+	t.Helper()
+	o.Replaces = fs.Settings().Version
+	if r := orderSettings(t, fs, key, &o); r.Status != OK {
+		t.Fatalf("%+v: %+v", o, r)
+	}
+}
+
+func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
+	deleted := Member{ID: 101, Name: "deleted", Key: []byte("k101")}
+	laptop := Member{ID: 104, Name: "laptop", Key: []byte("k104")}
+	edited := func(m Member, edit func(*Member)) Member {
+		edit(&m)
+		return m
+	}
+	newKey := func(m *Member) { m.Key = []byte("new key") }
+	for name, file := range map[string]Configuration{
+		"drops an operator":       with(gateway, operator, laptop),
+		"drops a gateway":         with(operator, rescue, laptop),
+		"brings a gateway back":   with(gateway, deleted, operator, rescue, laptop),
+		"adds an operator":        with(gateway, operator, rescue, laptop, rescueAs(105, "new")),
+		"has only a new operator": with(gateway, rescueAs(fsop.FirstRescuer, "operator-100000")),
+		"has no operator":         with(gateway),
+		"changes a key":           with(edited(gateway, newKey), edited(operator, newKey), rescue, edited(laptop, newKey)),
+		"changes a role":          with(edited(gateway, func(m *Member) { m.Backup = true }), operator, rescue, laptop),
+		"changes a name":          with(edited(gateway, func(m *Member) { m.Name = "other" }), operator, rescue, laptop),
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := afterFiles(t, fsop.RulesSignedMembers-1, with(gateway, deleted, operator), configured)
+			fs.Raise(RulesNewest)
+			mustOrder(t, fs, "k102", SettingsOrder{Add: []Member{rescue, laptop}})
+			vote(t, fs, with(gateway, operator, rescue, laptop), 0, 1, 2, 3)
+			voteAt(t, fs, noon, file, 0, 1, 2, 3)
+			wantMembers(t, fs, gateway, operator, rescue, laptop)
+			file.MaxInodes++ // now the file is taken over, if it counts at all
+			voteAt(t, fs, noon, file, 0, 1, 2, 3)
+			wantMembers(t, fs, gateway, operator, rescue, laptop)
+		})
+	}
+}
+
+// newestWith returns a state of the newest rules with the members of a file.
+func newestWith(t *testing.T, file Configuration) *FS {
+	t.Helper()
+	fs := withoutSettings(RulesNewest)
+	vote(t, fs, file, 0, 1, 2)
+	return fs
+}
+
+func TestFilesChangeTheMembersUntilThereIsAnOperator(t *testing.T) {
+	backup := Member{ID: 101, Name: "backup", Backup: true, Key: []byte("k101")}
+	fs := newestWith(t, with(gateway))
+	wantMembersOf(t, fs, with(backup))
+	wantMembersOf(t, fs, with(backup, operator))
+	wantSameMembers(t, fs, with(operator), OK)
+}
+
+func TestFilesWithDifferentMembersAgreeOnASize(t *testing.T) {
+	fs := newestWith(t, configured)
+	for via, file := range []Configuration{configured, with(operator), with(gateway, operator, rescue)} {
+		if _, inodes := fs.Snapshot().Limits(); inodes != configured.MaxInodes {
+			t.Fatalf("%d votes have changed the size", via)
+		}
+		file.MaxInodes = 200
+		vote(t, fs, file, FrontEnd(via))
+	}
+	if _, inodes := fs.Snapshot().Limits(); inodes != 200 {
+		t.Errorf("the limit is %d files, want 200", inodes)
+	}
+}
+
+func TestARescueReplacesTheOperatorsAndNothingElse(t *testing.T) {
+	heir, laptop := heirOf(7, noon), Member{ID: 104, Name: "laptop", Key: []byte("k104")}
+	squatter := Member{ID: NoFrontEnd - 1, Name: heir.Name, Key: []byte("thief's")}
+	fs := newestWith(t, configured)
+	mustOrder(t, fs, "k102", SettingsOrder{Add: []Member{rescue, laptop, squatter}})
+	file := with(Member{ID: 101, Name: "deleted", Key: []byte("k101")}, heir)
+	voteAt(t, fs, noon, file, 0, 1)
+	wantMembers(t, fs, gateway, operator, rescue, laptop, squatter)
+	voteAt(t, fs, noon, file, 2)
+	wantMembers(t, fs, gateway, laptop, heir)
+	if !slices.Equal(fs.Settings().Removed, []FrontEnd{102, 103, squatter.ID}) {
+		t.Errorf("the revoked clients are %v", fs.Settings().Removed)
+	}
+
+	old := configured
+	old.MaxInodes++
+	if status := voteAt(t, fs, noon, old, 0, 1, 2, 3); status != ESTALE {
+		t.Errorf("the file from before the rescue gets status %d", status)
+	}
+	wantMembers(t, fs, gateway, laptop, heir)
+}
+
+func TestOnlyAFreshRescueCounts(t *testing.T) {
+	const later = noon + 3*fsop.Hour
+	first, second := heirOf(9, noon), heirOf(5, noon+fsop.Hour)
+	colleague := rescueAs(fsop.FirstRescuer+10, "colleague")
+	for name, tc := range map[string]struct {
+		now  Time
+		file Configuration
+	}{
+		"the previous rescue":      {later, with(gateway, first)},
+		"the last rescue":          {later, with(gateway, second)},
+		"one that was overtaken":   {later, with(gateway, heirOf(1, noon+fsop.Minute))},
+		"one that has expired":     {later + fsop.RescueLifetime + fsop.Minute, with(gateway, heirOf(1, later))},
+		"one from the future":      {later, with(gateway, heirOf(1, later+2*fsop.Hour))},
+		"a revoked number":         {later, with(gateway, heirOf(9, later))},
+		"a member's number":        {later, with(gateway, heirOf(10, later))},
+		"an ordinary number":       {later, with(gateway, rescueAs(500, fsop.HeirName(later)))},
+		"an heir beside the old":   {later, with(gateway, heirOf(1, later), second)},
+		"a time beyond all clocks": {later, with(gateway, rescueAs(fsop.FirstRescuer, "rescue-18446744073709551615"))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fs := newestWith(t, configured)
+			voteAt(t, fs, noon, with(gateway, first), 0, 1, 2)
+			voteAt(t, fs, noon+fsop.Hour, with(gateway, second), 0, 1, 2)
+			mustOrder(t, fs, string(second.Key), SettingsOrder{Add: []Member{colleague}})
+			voteAt(t, fs, tc.now, tc.file, 0, 1, 2, 3)
+			wantMembers(t, fs, gateway, second, colleague)
+
+			next := heirOf(2, tc.now)
+			voteAt(t, fs, tc.now, with(next), 0, 1, 2)
+			wantMembers(t, fs, gateway, next)
+		})
+	}
+}
+
+func TestARescueWithWrongClocksBlocksNoLaterOne(t *testing.T) {
+	const wrong = noon + 1000*fsop.Hour
+	fs := newestWith(t, configured)
+	voteAt(t, fs, wrong, with(heirOf(1, wrong)), 0, 1, 2)
+	voteAt(t, fs, noon, with(heirOf(2, noon)), 0, 1, 2)
+	wantMembers(t, fs, gateway, heirOf(2, noon))
+}
+
+func TestVotesFromBeforeTheRiseCountOnlyForARescue(t *testing.T) {
+	heir := heirOf(1, noon)
+	for _, tc := range []struct {
+		file Configuration
+		want []Member
+	}{{with(operator), []Member{gateway, operator}}, {with(heir), []Member{gateway, heir}}} {
+		fs := afterFiles(t, fsop.RulesSignedMembers-1, configured)
+		voteAt(t, fs, noon, tc.file, 0, 1)
+		fs.Raise(RulesNewest)
+		voteAt(t, fs, noon, tc.file, 2)
+		wantMembers(t, fs, tc.want...)
+	}
+}
