@@ -101,7 +101,7 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		{&fsop.RenewHandles{Order: order(&fsop.RenewalOrder{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
 		{&fsop.SetKey{Order: order(&fsop.KeyOrder{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
 		{&fsop.SetSettings{Order: order(&fsop.SettingsOrder{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
-		{&fsop.VoteSettings{Configuration: fsop.Configuration{Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},
+		{&fsop.VoteSettings{Configuration: fsop.Configuration{MaxInodes: 1 << 40, Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},
 		{&fsop.SetPolicy{Order: order(&fsop.PolicyOrder{Exports: []fsop.Export{{Path: "/"}}}), Signature: signature}, "boss export-policy set: version 1"},
 	} {
 		s.now += fsop.Hour
