@@ -23,10 +23,10 @@ type deployCmd struct {
 	Yes           bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
 	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore       bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
-	Drop          []uint32      `placeholder:"ID" help:"Install cluster.toml although it lacks these clients, which the replicas' files have. That revokes them, and an operator permanently."`
 	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
-	Force         bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
-	Overwrite     bool          `hidden:"" help:"The older form of --replace-config together with --drop for every client."`
+	Drop          []uint32      `hidden:"" placeholder:"ID" help:"Fails: use bfsd gateway remove."`
+	Force         bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
+	Overwrite     bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
 	Timeout       time.Duration `default:"5m" help:"How long a member that starts or catches up may make no progress, and this machine's files may take to respond (${default})."`
 }
 
@@ -41,6 +41,9 @@ Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deploy
 
 var errNoTimeout = exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
 
+var errNoDropping = exit.With(exit.Usage, errors.New("--drop and its older forms, such as --force, are gone, because no cluster.toml revokes a client: "+
+	"use bfsd gateway remove NAME for that, and --replace-config to replace a host's changed file"))
+
 // examineTime covers the waits of doctor for replicas that do not answer.
 const examineTime = 30 * time.Second
 
@@ -48,11 +51,14 @@ func (c deployCmd) Run(p *process) error {
 	if c.Timeout <= 0 {
 		return errNoTimeout
 	}
+	if len(c.Drop) > 0 || c.Force || c.Overwrite {
+		return errNoDropping
+	}
 	whole, err := rollout.Run(p.ctx, rollout.Options{
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,
 		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Yes: c.Yes, Timeout: c.Timeout,
-		Drop: c.Drop, ReplaceConfig: c.ReplaceConfig, Overwrite: c.Force || c.Overwrite,
-		Out: p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
+		ReplaceConfig: c.ReplaceConfig,
+		Out:           p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
 		Caution: func(risk string) error { return c.caution(p, risk) },
 	})
 	if err != nil || c.DryRun {
