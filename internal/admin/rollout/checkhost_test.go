@@ -67,7 +67,7 @@ func TestAGatewayDoesNotChangeTheReplicaOnItsMachine(t *testing.T) {
 func TestANewGatewayDoesNotChangeAReplicasPermanentSettings(t *testing.T) {
 	m := &member{name: "desk", role: roleGateway}
 	d := besideAReplica(m)
-	d.Overwrite = true
+	d.ReplaceConfig = true
 	d.file.Rules++
 	d.checkFiles()
 	if d.problems == nil {

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -169,6 +168,7 @@ func (h history) keepAdvisedFlags() {
 				h.failf("rule 4: the advice leads nowhere")
 			}
 			script.addFlagsIn(err.Error())
+			h.removeAdvised(err.Error())
 			err = h.deploy(script)
 		}
 	}
@@ -243,17 +243,10 @@ func dropLaptops(c *config.Cluster) { c.Clients = c.Clients[:3] }
 
 var advicePattern = regexp.MustCompile(`--skip (\S+)|gateway remove (\d+)|systemctl edit bfsd-replica@(\d)`)
 
-var dropPattern = regexp.MustCompile(`--drop (\d+)`)
-
 // addFlagsIn sets each override that a message names.
 func (o *Options) addFlagsIn(message string) {
 	o.Pause = o.Pause || strings.Contains(message, "--pause")
 	o.ReplaceConfig = o.ReplaceConfig || strings.Contains(message, "--replace-config")
-	o.Overwrite = o.Overwrite || strings.Contains(message, "--force")
-	for _, match := range dropPattern.FindAllStringSubmatch(message, -1) {
-		id, _ := strconv.Atoi(match[1])
-		o.Drop = append(o.Drop, uint32(id))
-	}
 }
 
 // obey deploys from a current directory, and follows the advice until a run succeeds.
@@ -282,10 +275,19 @@ func (w *model) obey(o Options) {
 			if host := w.hosts["replica-"+advice[3]]; host != nil {
 				host.dropIn = true
 			}
-			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return fmt.Sprint(id) == advice[2] })
 		}
+		w.removeAdvised(said)
 	}
 	w.failf("rule 4: the advice leads nowhere")
+}
+
+// removeAdvised is each bfsd gateway remove that a message advises.
+func (w *model) removeAdvised(message string) {
+	for _, advice := range advicePattern.FindAllStringSubmatch(message, -1) {
+		named := func(id uint32) bool { return fmt.Sprint(id) == advice[2] }
+		w.clients.Added = slices.DeleteFunc(w.clients.Added, named)
+		w.clients.Configured = slices.DeleteFunc(w.clients.Configured, named)
+	}
 }
 
 const restoreAdvice = "Restore it with:\n  bfsd deploy --config cluster.toml"
@@ -300,7 +302,7 @@ func (w *model) restoreQuorum() error {
 	var o Options
 	o.addFlagsIn(line)
 	o.Restore = strings.Contains(line, "--restore")
-	for word := range strings.FieldsSeq(strings.NewReplacer("--skip ", "--skip=", "--drop ", "--drop=").Replace(line)) {
+	for word := range strings.FieldsSeq(strings.NewReplacer("--skip ", "--skip=").Replace(line)) {
 		if name, ok := strings.CutPrefix(word, "--skip="); ok {
 			o.Skip = append(o.Skip, name)
 		} else if !strings.HasPrefix(word, "--") {

@@ -56,8 +56,6 @@ type modelHost struct {
 	// Its data is on another disk, which the edited unit or a drop-in names.
 	moved, editedUnit, dropIn bool
 
-	mayDropOperators bool // at the last installation
-
 	fetching bool // its replica does not catch up
 	fault    hostFault
 	amend    func(*facts) // adds what the model lacks; may be nil
@@ -164,7 +162,6 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 		h.enabled = h.enabled && m.role == roleGateway
 		h.keysAside = append(h.keysAside, h.key)
 	case name == "start":
-		h.mayDropOperators = args[2] == "yes"
 		h.install(m, args[0])
 		if h.process == nil {
 			h.stamp = ""

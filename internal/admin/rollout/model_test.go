@@ -164,8 +164,8 @@ func (w *model) load(o Options) *deployment {
 }
 
 func (w *model) deploy(o Options) error {
-	fmt.Fprintf(&w.log, "\n$ deploy %v skip=%v pause=%v restore=%v drop=%v replace=%v overwrite=%v\n",
-		o.Members, o.Skip, o.Pause, o.Restore, o.Drop, o.ReplaceConfig, o.Overwrite)
+	fmt.Fprintf(&w.log, "\n$ deploy %v skip=%v pause=%v restore=%v replace=%v\n",
+		o.Members, o.Skip, o.Pause, o.Restore, o.ReplaceConfig)
 	ctx, kill := context.WithCancel(w.t.Context())
 	defer kill()
 	w.kill = kill
@@ -305,7 +305,7 @@ func (w *model) execute() {
 		}
 	}
 	if w.count(func(p *modelFiles) bool { return p.supported() == 7 }) == file.N() {
-		w.level = 7
+		w.level = max(w.level, 7)
 	}
 }
 

@@ -115,12 +115,8 @@ func (d *deployment) command(members, skip []string, pause bool) string {
 	if d.Restore {
 		args = append(args, "--restore")
 	}
-	args = append(args, dropFlags(d.Drop)...)
 	if d.ReplaceConfig {
 		args = append(args, "--replace-config")
-	}
-	if d.Overwrite {
-		args = append(args, "--force")
 	}
 	if d.Yes {
 		args = append(args, "--yes")

@@ -3,7 +3,6 @@ package rollout
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"bfsd/internal/test/kit"
@@ -17,10 +16,7 @@ func TestTheWayPastNFSRevokesNobody(t *testing.T) {
 		w.prepare = func(d *deployment) { d.dirOnNFS = true }
 		w.edit(editShared)
 		usual := Options{Pause: true}
-		if err := w.deploy(usual); err != nil && strings.Contains(w.said, "add --force") {
-			usual.Overwrite = true // as the message and the changelog advise
-			kit.Must(w.t, w.deploy(usual))
-		}
+		kit.Must(w.t, w.deploy(usual))
 
 		mine := w.dir.file
 		w.editEverywhere(addStranger) // a colleague has added an operator, and deployed
@@ -44,35 +40,17 @@ func TestARestoreFromADirectoryOnNFSAsksFirst(t *testing.T) {
 	})
 }
 
-// Scripts of 0.9 and 0.10 have one flag for both guards.
-func TestTheOlderForceStillInstallsAnOutdatedFile(t *testing.T) {
+func TestNoFlagInstallsAFileThatLacksAClient(t *testing.T) {
 	withCluster(t, func(w *model) {
 		w.colleagueEdits(addStranger)
-		w.deploySaying(Options{}, "add --drop 150", "add --replace-config")
-		kit.Must(w.t, w.deploy(Options{Overwrite: true}))
-		w.wantDeployed(4)
+		w.deploySaying(Options{ReplaceConfig: true}, "bfsd gateway remove 150")
+		w.wantDeployed(0)
 	})
-}
-
-// A colleague may add an operator after the checks. Then only the guard of deploy/install is left.
-func TestInstallMayDropAnOperatorOnlyIfOneIsNamed(t *testing.T) {
-	for _, operator := range []bool{false, true} {
-		withCluster(t, func(w *model) {
-			w.editEverywhere(func(c *config.Cluster) {
-				c.Clients = append(c.Clients, config.Client{ID: 150, Name: "old", Operator: operator})
-			})
-			w.edit(dropLaptops)
-			kit.Must(w.t, w.deploy(Options{Drop: []uint32{150}, ReplaceConfig: true}))
-			if w.replicas[0].mayDropOperators != operator {
-				w.failf("client 150 is an operator: %v; install may drop operators: %v", operator, !operator)
-			}
-		})
-	}
 }
 
 func TestThePrintedCommandKeepsTheOverrides(t *testing.T) {
 	withCluster(t, func(w *model) {
 		w.edit(editShared)
-		w.deploySaying(Options{Pause: true, Drop: []uint32{103, 104}, ReplaceConfig: true}, "--pause --drop 103 --drop 104 --replace-config\n")
+		w.deploySaying(Options{Pause: true, ReplaceConfig: true}, "--pause --replace-config\n")
 	})
 }

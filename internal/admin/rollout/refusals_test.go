@@ -6,7 +6,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
+	"bfsd/replica/auth"
 	"bfsd/replica/config"
 )
 
@@ -73,18 +75,25 @@ var refusals = map[string]struct {
 }{
 	"old-epoch": {"the replicas have changed since", Options{}, preparing(func(d *deployment) { d.report.Epoch++ })},
 	"no-import": {"--restore is for", Options{Restore: true}, func(*model) {}},
-	"former-operator": {"has lost its access", Options{Overwrite: true}, func(w *model) {
+	"former-operator": {"has lost its access", Options{ReplaceConfig: true}, func(w *model) {
 		w.edit(addStranger)
 		w.clients.Removed = []uint32{150}
 	}},
-	"added-client": {"bfsd gateway remove 103", Options{Overwrite: true, Drop: []uint32{103}}, func(w *model) {
+	"added-client": {"bfsd gateway remove 103", Options{ReplaceConfig: true}, func(w *model) {
 		w.addLaptop()
 		w.edit(dropLaptops)
 	}},
-	"lacking-client": {"If you mean to drop them", Options{}, editing(func(c *config.Cluster) { c.Clients = c.Clients[1:] })},
-	"forged-file":    {"Copy nothing from this host", Options{}, hostHas(forgesFile)},
-	"later-epoch":    {"has later keys", Options{Overwrite: true}, hostHas(forgesEpoch)},
-	"later-key": {"has later keys", Options{Overwrite: true}, func(w *model) {
+	"lacking-client": {"bfsd gateway remove 100", Options{}, editing(func(c *config.Cluster) { c.Clients = c.Clients[1:] })},
+	"edited-client":  {"no file adds a client", Options{}, signedMembers(addStranger)},
+	"edited-role":    {"no file changes these", Options{}, signedMembers(func(c *config.Cluster) { c.Clients[2].Backup = true })},
+	"edited-key":     {"use bfsd key replace", Options{}, signedMembers(func(c *config.Cluster) { c.Clients[2].Key = auth.GenerateKey().Public() })},
+	"expired-rescue": {"older than a day", Options{}, func(w *model) {
+		signedMembers(func(c *config.Cluster) { c.Clients[2].ID, c.Clients[2].Name = 123_456, fsop.HeirName(0) })(w)
+		w.prepare = func(d *deployment) { d.rescuing = true }
+	}},
+	"forged-file": {"Copy nothing from this host", Options{}, hostHas(forgesFile)},
+	"later-epoch": {"has later keys", Options{ReplaceConfig: true}, hostHas(forgesEpoch)},
+	"later-key": {"has later keys", Options{ReplaceConfig: true}, func(w *model) {
 		w.replicas[0].file = w.dir.file.edited(func(c *config.Cluster) { c.Clients[0].KeyNumber++ })
 	}},
 	"changed-elsewhere": {outdatedAdvice, Options{}, func(w *model) {
@@ -177,4 +186,12 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 			}
 		}
 	})
+}
+
+// signedMembers edits the file of a cluster whose members no file changes.
+func signedMembers(edit func(*config.Cluster)) func(*model) {
+	return func(w *model) {
+		w.level = uint32(fsop.RulesSignedMembers)
+		w.edit(edit)
+	}
 }

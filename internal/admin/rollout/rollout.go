@@ -14,7 +14,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -41,10 +40,7 @@ type Options struct {
 	Yes      bool // only for advice: Confirm asks
 	Timeout  time.Duration
 
-	// Each guard against an outdated cluster.toml has its own override.
-	Drop          []uint32 // clients that cluster.toml may lack
-	ReplaceConfig bool     // a host's file may have come from elsewhere
-	Overwrite     bool     // the older --force, which is both, for any client; no message advises it
+	ReplaceConfig bool // a host's file may have come from elsewhere
 
 	Out     io.Writer
 	Confirm func(effect string) error // before a step that cannot be undone
@@ -74,8 +70,6 @@ type deployment struct {
 	problems []string        // of the checks
 	failure  error           // of the steps so far
 	agreed   map[action]bool // questions that the user has answered
-
-	dropsOperator bool // the flags lift the guard of deploy/install against revoking an operator
 
 	announced    bool    // a step that may stop the file system has begun
 	disturbed    *member // the replica that a step may have stopped since the latest report; else nil
@@ -254,8 +248,8 @@ func (d *deployment) check(ctx context.Context) error {
 		}
 	}
 	d.checkFiles()
+	d.checkEntries()
 	d.checkRestarts()
-	d.dropsOperator = d.Overwrite || slices.ContainsFunc(d.Drop, d.isOperator)
 	return nil
 }
 

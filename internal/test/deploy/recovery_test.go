@@ -81,7 +81,7 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	r.do("bfsd snapshot create rescued")
 
 	r.boot(r.hosts["a.example"])
-	r.await("bfsd status | grep '^replica 0: .*client 102, .*every replica needs the new cluster.toml'")
+	r.await("bfsd status | grep '^replica 0: .*the whole file is outdated: it has none of the present operators'")
 	r.do("bfsd wait")
 	// Now a quorum gets the old file.
 	r.at("cp bfsd/cluster.toml /etc/bfsd; bfsd/install replica $i; bfsd wait", 1, 2)
@@ -91,10 +91,10 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	r.fail("bfsd snapshot create stolen --timeout 1s --config /root/lost/cluster.toml")
 	r.do("bfsd snapshot create still")
 	r.fail("bfsd doctor --config /root/lost/cluster.toml >/root/said")
-	r.do("grep '^wrong .*/root/lost/cluster.toml is outdated: its operator 102' /root/said")
+	r.do("grep '^wrong .*/root/lost/cluster.toml is outdated: it has none of the present operators' /root/said")
 
 	r.do("bfsd deploy")
-	r.fail("bfsd deploy --force --config /root/lost/cluster.toml")
+	r.fail("bfsd deploy --replace-config --config /root/lost/cluster.toml")
 	r.fail("ssh a.example 'touch bfsd/cluster.toml; bfsd/install replica 0' 2>/root/said")
 	r.do("grep 'from before a rescue' /root/said; ssh a.example cat /etc/bfsd/cluster.toml | cmp - cluster.toml")
 	r.do("bfsd key replace desk")
@@ -107,7 +107,7 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	}
 }
 
-func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
+func TestInstallingAnOldFileDropsNoOperator(t *testing.T) {
 	tier.Long(t)
 	r := newObedient(t)
 	r.do("bfsd wait")
@@ -115,13 +115,12 @@ func TestInstallDropsAnOperatorOnlyOnRequest(t *testing.T) {
 	r.do("bfsd operator add second")
 	r.do("cp cluster.toml ../bfsd")
 	r.do("for i in 0 1 2; do ../bfsd/install replica $i; bfsd wait; done")
-	r.await("bfsd doctor --config old.toml >/root/said; grep 'would drop the operators 103' /root/said")
+	r.await("bfsd doctor --config old.toml >/root/said; grep 'lacks the clients 103, which keep their access' /root/said")
 
 	r.do("cp old.toml ../bfsd/cluster.toml")
-	r.fail("../bfsd/install replica 0 2>/root/said")
-	r.do("cmp cluster.toml /etc/bfsd/cluster.toml")
-	r.do("sed -n 's/^If you mean that: //p' /root/said | sh -e")
+	r.do("for i in 0 1 2; do ../bfsd/install replica $i; bfsd wait; done")
 	r.do("cmp old.toml /etc/bfsd/cluster.toml")
+	r.do("bfsd snapshot create still --key operator-103/key")
 }
 
 // Alerts and messages name pages and headings that exist.
