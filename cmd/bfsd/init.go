@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"bfsd/internal/base/exit"
 	"bfsd/internal/base/parse"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
@@ -17,7 +19,8 @@ import (
 
 type initCmd struct {
 	Replace       *uint32 `placeholder:"I" xor:"replace" help:"Instead of making a cluster, give replica I of the one in DIR a new key, for the machine that replaces a dead one (with --hosts HOST if its address differs), and print the next steps."`
-	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Instead of making a cluster, give client ID (a gateway, backup or operator) of the one in DIR a new key, and print the next steps."`
+	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Instead of making a cluster, give client ID of the one in DIR a new key, and print the next steps. It is for a cluster without an operator: others use bfsd key replace."`
+	NoEncrypt     bool    `help:"With --replace or --replace-client: write the new key in clear text, although the old one is encrypted."`
 	yesFlag
 	clusterFlags
 	limitFlags
@@ -52,6 +55,9 @@ Add --passphrase-file FILE for an encrypted key. The replicas of a restored clus
 }
 
 func (c initCmd) Run(p *process) error {
+	if c.NoEncrypt && (c.PassphraseFile != "" || c.Seal != "") {
+		return exit.With(exit.Usage, errors.New("--no-encrypt contradicts --encrypt and --passphrase-file: leave one out"))
+	}
 	plan := clusterdir.Plan(c.clusterFlags)
 	passphrase, personal, err := plan.Passphrases()
 	if err != nil {

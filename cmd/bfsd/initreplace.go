@@ -6,7 +6,6 @@ import (
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
 
@@ -15,7 +14,7 @@ func (c initCmd) replaceReplica(p *process, id uint32, passphrase []byte) error 
 	if err := c.ask(p, fmt.Sprintf("This overwrites the key of replica %d in %s. The old key stops working once the replicas have the new cluster.toml.", id, terminal.Quote(c.Dir))); err != nil {
 		return err
 	}
-	cluster, err := clusterdir.ReplaceReplica(p.ctx, p.log, c.Dir, id, c.Hosts, passphrase)
+	cluster, err := clusterdir.ReplaceReplica(p.ctx, c.Dir, id, c.Hosts, passphrase, c.NoEncrypt)
 	if err != nil {
 		return err
 	}
@@ -45,15 +44,13 @@ func (c initCmd) replaceClient(p *process, id wire.ClientID, passphrase, persona
 	if err := c.ask(p, fmt.Sprintf("This overwrites the key of client %d in %s. The old key stops working once the replicas have the new cluster.toml.", id, terminal.Quote(c.Dir))); err != nil {
 		return err
 	}
-	cluster, me, err := clusterdir.ReplaceClient(p.ctx, p.log, c.Dir, id, passphrase, personal)
+	cluster, me, err := clusterdir.ReplaceClient(p.ctx, c.Dir, id, passphrase, personal, c.NoEncrypt)
 	if err != nil {
 		return err
 	}
 	home := clusterdir.Client(c.Dir, me)
 	path := filepath.Join(c.Dir, "cluster.toml")
 	fmt.Fprintf(p.stdout, "client %d, %s, has a new key, in %s and %s.\n\n", me.ID, me.Name, path, filepath.Join(home, "key"))
-	fmt.Fprintf(p.stdout, "0. If the old key may be stolen and is not an operator's, revoke its rights first: run bfsd export-policy set with a policy whose\n"+
-		"   front_ends do not name %s; where it is the only one, write front_ends = [%q].\n", me.Name, config.NoFrontEndName)
 	fmt.Fprintf(p.stdout, "1. One at a time, copy the new cluster.toml to each of these and restart it; go on to the next when\n"+
 		"   bfsd wait --config %s --id I   has returned. If a replica is down, copy the file before it starts.\n", terminal.Quote(path))
 	for _, other := range cluster.Replicas {

@@ -21,7 +21,7 @@ import (
 // down gets the file before it starts. Then the gateway works with its new key, and no replica accepts the thief.
 func TestAGatewayGetsANewKey(t *testing.T) {
 	tier.Check(t)
-	m := deploy(t)
+	m := deploy(t, "--operators=")
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)
 	harness.Fill(t, c, root, 3)
@@ -79,7 +79,12 @@ func TestAGatewayGetsANewKey(t *testing.T) {
 // Only existing clients get a new key; the old one is renamed, and no other key changes.
 func TestOnlyAClientIsReplaced(t *testing.T) {
 	tier.Slow(t)
-	dir := initCluster(t)
+	code, _, errs := cliRun(t, "init", "--dir", initCluster(t), "--replace-client", "100")
+	if code == exit.OK || !strings.Contains(errs, "bfsd key replace") {
+		t.Errorf("in a cluster with an operator, where it would have no effect: %d: %s", code, errs)
+	}
+	dir := filepath.Join(t.TempDir(), "cluster")
+	cliOK(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--port", "3", "--operators=")
 	before, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -115,6 +120,15 @@ func TestOnlyAClientIsReplaced(t *testing.T) {
 	for i := range before.Clients {
 		if before.Clients[i].Key == after.Clients[i].Key || before.Clients[i].Name != after.Clients[i].Name {
 			t.Errorf("client %+v became %+v", before.Clients[i], after.Clients[i])
+		}
+	}
+}
+
+func TestDeployNamesTheSuccessorsOfItsFlagsThatRevoked(t *testing.T) {
+	for _, flag := range []string{"--drop=103", "--force", "--overwrite"} {
+		code, _, errs := cliRun(t, "deploy", "--config", filepath.Join(t.TempDir(), "cluster.toml"), flag)
+		if code != exit.Usage || !strings.Contains(errs, "bfsd gateway remove") {
+			t.Errorf("%s: exit code %d: %s", flag, code, errs)
 		}
 	}
 }

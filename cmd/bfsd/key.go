@@ -95,7 +95,8 @@ type keyMakeCmd struct {
 	keyOwner
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
 	Out            string `name:"output" short:"o" aliases:"out" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
-	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
+	PassphraseFile string `type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt it with the passphrase in this file's first line."`
+	NoEncrypt      bool   `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
 }
 
 func (c keyMakeCmd) Run(p *process) error {
@@ -110,9 +111,16 @@ func (c keyMakeCmd) Run(p *process) error {
 	if c.Number == 0 || c.Number > wire.KeyNumberMax {
 		return exit.With(exit.Usage, fmt.Errorf("--number %d: want 1 for the first replacement, and at most %d", c.Number, wire.KeyNumberMax))
 	}
-	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.PassphraseFile)
 	if err != nil {
 		return err
+	}
+	if passphrase == nil && !c.NoEncrypt {
+		dir := filepath.Dir(c.Config)
+		old := append(clusterdir.ClientKeyFiles(dir, g, nil), filepath.Join(dir, "key"), filepath.Join(filepath.Dir(c.Out), "key"))
+		if err := clusterdir.KeepSealed("--passphrase-file", old...); err != nil {
+			return err
+		}
 	}
 	id := auth.Identity{Cluster: cluster.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)}, Key: auth.GenerateKey(), Number: c.Number}
 	if err := auth.WriteKeyFile(c.Out, id, passphrase); errors.Is(err, fs.ErrExist) {
@@ -129,16 +137,17 @@ type keyReplaceCmd struct {
 	operatorFlags
 	keyOwner
 	yesFlag
-	Public *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
-	Number uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
-	Seal   string          `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Public    *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
+	Number    uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
+	Seal      string          `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	NoEncrypt bool            `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
 }
 
 func (c keyReplaceCmd) Run(p *process) error {
 	if (c.Public == nil) != (c.Number == 0) || c.Public != nil && c.Seal != "" {
 		return exit.With(exit.Usage, errors.New("--public KEY goes with --number N, as bfsd key make printed them, and without --encrypt"))
 	}
-	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
 	if err != nil {
 		return err
 	}
@@ -147,7 +156,7 @@ func (c keyReplaceCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	r := &operator.Replacement{Member: c.member(), Public: c.Public, Number: c.Number, Passphrase: passphrase}
+	r := &operator.Replacement{Member: c.member(), Public: c.Public, Number: c.Number, Passphrase: passphrase, ClearText: c.NoEncrypt}
 	r.Approve = func() error {
 		return c.ask(p, "This revokes the present key of "+terminal.Quote(r.Client.Name)+" at once. It cannot work until it has the new one.")
 	}

@@ -52,7 +52,7 @@ func (c operatorFlags) changeOptions(p *process) membership.Options {
 	}
 }
 
-func (c changeFlags) change(p *process, change membership.Change, passphrase []byte) error {
+func (c changeFlags) change(p *process, change membership.Change, keys membership.JoinKeys) error {
 	if err := change.Check(); err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c changeFlags) change(p *process, change membership.Change, passphrase []b
 		}
 	}
 	options := c.changeOptions(p)
-	options.Despite, options.Prepare, options.Passphrase = c.Despite, c.Prepare, passphrase
+	options.Despite, options.Prepare, options.JoinKeys = c.Despite, c.Prepare, keys
 	options.Instruct = func(newcomers []membership.Newcomer) { c.instruct(p, o, newcomers) }
 	return membership.Run(p.ctx, o, change, options)
 }
@@ -104,19 +104,20 @@ func (c changeFlags) instruct(p *process, o *operator.Operator, newcomers []memb
 // newcomerFlags belong to the changes that bring new machines.
 type newcomerFlags struct {
 	changeFlags
-	Port   int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
-	Listen string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
-	Public []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
-	Seal   string           `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+	Port      int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
+	Listen    string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
+	Public    []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
+	Seal      string           `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+	NoEncrypt bool             `xor:"join" help:"Write the new keys in clear text, although the old ones are encrypted."`
 }
 
 func (c newcomerFlags) bring(p *process, change membership.Change) error {
-	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
 	if err != nil {
 		return err
 	}
 	change.Port, change.Listen, change.Public = c.Port, c.Listen, c.Public
-	return c.change(p, change, passphrase)
+	return c.change(p, change, membership.JoinKeys{Passphrase: passphrase, ClearText: c.NoEncrypt})
 }
 
 type memberReplaceCmd struct {
@@ -159,13 +160,13 @@ func (memberShrinkCmd) Help() string {
 }
 
 func (c memberShrinkCmd) Run(p *process) error {
-	return c.change(p, membership.Change{Kind: membership.Shrink}, nil)
+	return c.change(p, membership.Change{Kind: membership.Shrink}, membership.JoinKeys{})
 }
 
 type memberRotateCmd struct{ changeFlags }
 
 func (c memberRotateCmd) Run(p *process) error {
-	return c.change(p, membership.Change{Kind: membership.RotateKeys}, nil)
+	return c.change(p, membership.Change{Kind: membership.RotateKeys}, membership.JoinKeys{})
 }
 
 type memberCancelCmd struct{ operatorFlags }
@@ -185,7 +186,7 @@ func (c memberMakeKeyCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	passphrase, err := clusterdir.ReadPassphrase(c.PassphraseFile)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.PassphraseFile)
 	if err != nil {
 		return err
 	}

@@ -21,24 +21,30 @@ type rescueCmd struct {
 }
 
 type rescueBeginCmd struct {
-	Copies []string `arg:"" optional:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. If the replicas have ever changed, also save each one's chain-* as NAME.chain."`
-	Dir    string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
-	Hosts  []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
-	User   string   `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
-	Seal   string   `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line."`
+	Copies    []string `arg:"" optional:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. If the replicas have ever changed, also save each one's chain-* as NAME.chain."`
+	Dir       string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
+	Hosts     []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
+	User      string   `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
+	Seal      string   `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line."`
+	NoEncrypt bool     `xor:"encrypt" help:"Write the new key in clear text, although the old one beside a copy is encrypted."`
 }
 
 func (rescueBeginCmd) Help() string {
-	return `A replica may lie, so two of four copies (three of seven) must be equal; a single copy is trusted. The cluster changes only when its replicas restart with the new file. All other operators then lose their access. See docs/recovery.md#the-operators-key-is-lost.`
+	return `A replica may lie, so two of four copies (three of seven) must be equal; a single copy is trusted. The cluster changes only when its replicas restart with the new file, within a day. All other operators then lose their access. See docs/recovery.md#the-operators-key-is-lost.`
 }
 
 func (c rescueBeginCmd) Run(p *process) error {
 	if (len(c.Copies) == 0) == (len(c.Hosts) == 0) {
 		return exit.With(exit.Usage, errors.New("name either the replicas' machines, with --hosts, or copies of their cluster.toml"))
 	}
-	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
 	if err != nil {
 		return err
+	}
+	if passphrase == nil && !c.NoEncrypt {
+		if err := clusterdir.KeepSealed("--encrypt", operatorKeysBeside(c.Copies)...); err != nil {
+			return err
+		}
 	}
 	if len(c.Hosts) > 0 {
 		if c.Copies, err = rollout.FetchCopies(p.ctx, c.Dir, c.User, c.Hosts); err != nil {
@@ -50,7 +56,7 @@ func (c rescueBeginCmd) Run(p *process) error {
 		return err
 	}
 	path := terminal.Quote(filepath.Join(c.Dir, "cluster.toml"))
-	fmt.Fprintf(p.stdout, "%s has a new operator, whose key is beside it.\n\n1. One at a time, restart these with that file:\n", path)
+	fmt.Fprintf(p.stdout, "%s has a new operator, whose key is beside it.\n\n1. Within a day, and one at a time, restart these with that file:\n", path)
 	for _, r := range cluster.Replicas {
 		fmt.Fprintf(p.stdout, "     replica %d at %s\n", r.ID, terminal.Printable(r.Peer))
 	}
@@ -64,6 +70,22 @@ func (c rescueBeginCmd) Run(p *process) error {
 	}
 	fmt.Fprintf(p.stdout, "2. Before any gateway gets the file, complete it:\n     bfsd rescue finish --config %s\n", path)
 	return nil
+}
+
+// operatorKeysBeside lists the places of the operators' keys beside copies of cluster.toml.
+func operatorKeysBeside(copies []string) (paths []string) {
+	for _, path := range copies {
+		file, err := config.Load(path)
+		if err != nil {
+			continue // the rescue reports that
+		}
+		for _, c := range file.Clients {
+			if c.Operator {
+				paths = append(paths, filepath.Join(clusterdir.Client(filepath.Dir(path), &c), "key"))
+			}
+		}
+	}
+	return paths
 }
 
 type rescueFinishCmd struct{ operatorFlags }

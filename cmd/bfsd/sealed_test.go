@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
@@ -95,5 +97,76 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 		if got := clusterdir.Sealed(filepath.Join(m.admin, member, "key")); got != sealed {
 			t.Errorf("the key of %s is sealed: %v, want %v", member, got, sealed)
 		}
+	}
+}
+
+// wantSealedOrAsked runs a command that would replace a sealed key by one in clear text. It must
+// refuse, and leave the file alone, until it gets --no-encrypt.
+func wantSealedOrAsked(t *testing.T, key string, args ...string) {
+	t.Helper()
+	before, _ := os.ReadFile(key) // it may be missing
+	code, _, errs := cliRun(t, args...)
+	after, _ := os.ReadFile(key)
+	if code != exit.Usage || !strings.Contains(errs, "--no-encrypt") || string(before) != string(after) {
+		t.Errorf("%q: exit code %d, or the key has changed: %s", args, code, errs)
+	}
+	cliOK(t, append(args, "--no-encrypt")...)
+	if _, err := auth.ReadKeyFile(key, nil); err != nil {
+		t.Errorf("%q with --no-encrypt: %v", args, err)
+	}
+}
+
+func TestNoKeyLosesItsPassphraseUnasked(t *testing.T) {
+	tier.Check(t)
+	t.Chdir(t.TempDir())
+	pass := passphraseFile(t)
+	create := []string{"init", "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--port", "3"}
+	cliOK(t, append(create, "--dir", "c", "--operators=", "--passphrase-file", pass)...)
+	cliOK(t, "init", "--dir", "c", "--replace-client", "101", "--encrypt", pass)
+	wantSealedOrAsked(t, "new", "key", "make", "gateway", "--config", "c/cluster.toml", "--number", "1", "--output", "new")
+	wantSealedOrAsked(t, "c/gateway-100/key", "init", "--dir", "c", "--replace-client", "100")
+	wantSealedOrAsked(t, "c/backup-101/key", "init", "--dir", "c", "--replace-client", "101")
+	wantSealedOrAsked(t, "c/replica-1/key", "init", "--dir", "c", "--replace", "1")
+	kit.Must(t, os.RemoveAll("c/replica-2")) // it was moved to its machine
+	wantSealedOrAsked(t, "c/replica-2/key", "init", "--dir", "c", "--replace", "2")
+
+	cliOK(t, append(create, "--dir", "d", "--encrypt", pass)...)
+	code, _, errs := cliRun(t, "rescue", "begin", "--dir", "rescue", "d/cluster.toml")
+	if code != exit.Usage || !strings.Contains(errs, "--no-encrypt") {
+		t.Errorf("a rescue beside a sealed key: exit code %d: %s", code, errs)
+	}
+}
+
+func TestNoOperatorTakesAPassphraseAwayUnasked(t *testing.T) {
+	tier.Check(t)
+	m := deploy(t)
+	m.awaitSettled(0, 1, 2, 3)
+	config, key := filepath.Join(m.admin, "cluster.toml"), filepath.Join(m.admin, "backup-101", "key")
+	replace := []string{"key", "replace", "backup", "--config", config}
+	m.sealKey("backup-101")
+	lines := kit.Write(t, filepath.Join(t.TempDir(), "random"), "x\nyz", 0o600)
+	for _, flag := range []string{"--passphrase-file", "--encrypt"} {
+		code, _, errs := cliRun(t, append(replace, flag, lines)...)
+		if code == exit.OK || !strings.Contains(errs, "several lines") {
+			t.Errorf("%s seals a key with one letter: exit code %d: %s", flag, code, errs)
+		}
+	}
+	wantSealedOrAsked(t, filepath.Join(m.admin, "backup-103", "key"), "backup", "add-key", "second", "--config", config)
+	wantSealedOrAsked(t, key, replace...)
+
+	// An interrupted attempt has left the next key in clear text.
+	id, err := auth.ReadKeyFile(key, nil)
+	kit.Must(t, err)
+	id.Key, id.Number = auth.GenerateKey(), id.Number+1
+	kit.Must(t, auth.WriteKeyFile(key+".next", id, nil))
+	cliOK(t, append(replace, "--encrypt", passphraseFile(t))...)
+	if !clusterdir.Sealed(key) {
+		t.Error("the key of an earlier attempt stays in clear text")
+	}
+
+	m.sealKey("replica-2")
+	code, _, errs := cliRun(t, "member", "replace", "2", "--host", m.Host(), "--port", fmt.Sprint(harness.FreePort(t)), "--prepare", "--config", config)
+	if code != exit.Usage || !strings.Contains(errs, "--no-encrypt") {
+		t.Errorf("a join key after a sealed one: exit code %d: %s", code, errs)
 	}
 }

@@ -56,7 +56,8 @@ type keyFile struct {
 	Sealed    *sealed   `toml:"sealed,omitempty"`
 }
 
-// EncodeKeyFile encodes a key file. A non-empty passphrase seals the secret.
+// EncodeKeyFile encodes a key file. A non-empty passphrase seals the secret, without a
+// byte-order mark at its start.
 func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	f := keyFile{
 		Format:    keyFileFormat,
@@ -69,7 +70,7 @@ func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
 		f.Secret = base64.RawURLEncoding.EncodeToString(id.Key.raw())
 	} else {
-		s, err := seal(id.Key.raw(), f.header(), passphrase)
+		s, err := seal(id.Key.raw(), f.header(), withoutMark(passphrase))
 		if err != nil {
 			return nil, fmt.Errorf("encrypting the private key of %v: %w", id.Principal, err)
 		}
@@ -152,11 +153,29 @@ func (f *keyFile) secret(passphrase func() ([]byte, error)) ([]byte, error) {
 	if len(p) == 0 {
 		return nil, ErrPassphraseRequired
 	}
-	secret, err := f.Sealed.open(f.header(), p)
-	if errors.Is(err, ErrWrongPassphrase) {
-		return f.Sealed.open(f.header(), otherLineEnd(p))
+	secret, err := f.open(withoutMark(p))
+	if errors.Is(err, ErrWrongPassphrase) && len(withoutMark(p)) < len(p) {
+		return f.open(p) // releases up to 0.11 sealed with the mark
 	}
 	return secret, err
+}
+
+func (f *keyFile) open(passphrase []byte) ([]byte, error) {
+	secret, err := f.Sealed.open(f.header(), passphrase)
+	if errors.Is(err, ErrWrongPassphrase) {
+		return f.Sealed.open(f.header(), otherLineEnd(passphrase))
+	}
+	return secret, err
+}
+
+// withoutMark removes the byte-order mark with which some editors begin a file, unless nothing
+// else is left.
+func withoutMark(passphrase []byte) []byte {
+	bare := bytes.TrimPrefix(passphrase, []byte("\ufeff"))
+	if len(bare) == 0 {
+		return passphrase
+	}
+	return bare
 }
 
 // otherLineEnd removes or adds the CR that a passphrase has if its file was saved with CRLF. Keys
@@ -218,6 +237,21 @@ func ReadKeyFile(path string, passphrase func() ([]byte, error)) (Identity, erro
 		return Identity{}, fmt.Errorf("private key %s: %w", path, err)
 	}
 	return id, nil
+}
+
+// IsSealed reports whether a file is a key under a passphrase, whatever its permissions.
+func IsSealed(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, keyFileMax+1))
+	if err != nil {
+		return false
+	}
+	key, _, err := parseKeyFile(data)
+	return err == nil && key.Sealed != nil
 }
 
 // private reports whether a key file's permissions exclude all users but its reader. A file that root owns may be

@@ -1,36 +1,65 @@
 package operator
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/replica/auth"
+	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
 )
 
-// passphraseFor returns the passphrase that seals a client's new key file; nil leaves it in clear text. If the command names
-// none, the new key is protected like the old ones: with the operator's passphrase if those are sealed.
+// passphraseFor is NewPassphrase without the refusal.
 func (o *Operator) passphraseFor(c *config.Client, named []byte) []byte {
-	if named != nil || !o.sealed(c) {
-		return named
-	}
-	if o.options.Passphrase == nil {
-		o.options.Log.Warn("the new key file is in clear text, although the old ones are encrypted with a passphrase: --encrypt FILE encrypts it", "client", c.Name)
-	}
-	return o.options.Passphrase
+	passphrase, _ := o.NewPassphrase(c, named, false)
+	return passphrase
 }
 
-// sealed reports whether a client's key is sealed or, if it is not on this machine, one of its kind. Gateways are a kind of
-// their own: services may start without a passphrase.
-func (o *Operator) sealed(c *config.Client) bool {
-	key := func(c *config.Client) string { return filepath.Join(o.home(c), "key") }
-	if _, err := os.Lstat(key(c)); err == nil {
-		return clusterdir.Sealed(key(c))
+// NewPassphrase returns the passphrase that seals a client's new key file; nil leaves it in clear
+// text. If the command names none, and does not ask for clearText, the key is protected like the old
+// ones: if those are sealed, it gets the operator's passphrase, and fails without one.
+func (o *Operator) NewPassphrase(c *config.Client, named []byte, clearText bool) ([]byte, error) {
+	if named != nil || clearText {
+		return named, nil
 	}
-	return !c.IsGateway() && clusterdir.Sealed(o.options.Key) || slices.ContainsFunc(o.Cluster.Clients, func(other config.Client) bool {
-		return other.IsGateway() == c.IsGateway() && clusterdir.Sealed(key(&other))
-	})
+	unsealed := clusterdir.KeepSealed("--encrypt", o.oldKeys(c)...)
+	if unsealed == nil || o.options.PassphraseFile == "" {
+		return nil, unsealed
+	}
+	passphrase, err := clusterdir.ReadNewPassphrase(o.options.PassphraseFile)
+	if err != nil {
+		return nil, fmt.Errorf("the new key cannot have the operator's passphrase, so name another with --encrypt FILE: %w", err)
+	}
+	return passphrase, nil
+}
+
+// oldKeys lists the files that tell whether a client's key is sealed: its own or, if that is not on
+// this machine, those of its kind.
+func (o *Operator) oldKeys(c *config.Client) []string {
+	if o.Is(c.ID) {
+		return []string{o.keyFile}
+	}
+	old := clusterdir.ClientKeyFiles(filepath.Dir(o.options.Config), c, o.Cluster.Clients)
+	_, err := os.Lstat(filepath.Join(o.home(c), "key"))
+	if err != nil && !c.IsGateway() {
+		return append(old, o.keyFile)
+	}
+	return old
+}
+
+// sealKey gives a passphrase, unless it is nil, to the key file that an earlier attempt has left in
+// clear text.
+func sealKey(path string, id auth.Identity, passphrase []byte) error {
+	if passphrase == nil || clusterdir.Sealed(path) {
+		return nil
+	}
+	sealed, err := auth.EncodeKeyFile(id, passphrase)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Replace(path, sealed, 0o600)
 }
 
 // home is the directory of a client's key on this machine.

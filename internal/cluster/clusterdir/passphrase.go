@@ -1,14 +1,21 @@
 package clusterdir
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 
+	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth"
+	"bfsd/replica/config"
+	"bfsd/replica/wire"
 )
 
 // WarnOfOpenPassphrase warns of a passphrase file that other users can read: they need only the key file then. It is no
@@ -21,23 +28,106 @@ func WarnOfOpenPassphrase(path string, log *slog.Logger) {
 }
 
 // Sealed reports whether a file is a key under a passphrase.
-func Sealed(path string) bool {
-	_, err := auth.ReadKeyFile(path, nil)
-	return errors.Is(err, auth.ErrPassphraseRequired)
+func Sealed(path string) bool { return auth.IsSealed(path) }
+
+// KeepSealed returns an error if one of the old key files is sealed. It is for commands that would
+// write their successor in clear text; flag is the one that gives it a passphrase.
+func KeepSealed(flag string, old ...string) error {
+	i := slices.IndexFunc(old, Sealed)
+	if i < 0 {
+		return nil
+	}
+	return exit.With(exit.Usage, fmt.Errorf("%s is encrypted, and the new key would not be: add %s FILE, or --no-encrypt for a key in clear text", old[i], flag))
 }
 
-// ReadPassphrase reads the first line of a file; without a path it returns no passphrase.
+// ReplicaKeyFiles returns the key file of a replica or, if that is not in dir, those of the others.
+func ReplicaKeyFiles(dir string, id wire.ReplicaID) (paths []string) {
+	own := filepath.Join(Replica(dir, id), "key")
+	_, err := os.Lstat(own)
+	if err == nil {
+		return []string{own}
+	}
+	for other := range wire.ReplicaID(config.FirstGateway) {
+		paths = append(paths, filepath.Join(Replica(dir, other), "key"))
+	}
+	return paths
+}
+
+// ClientKeyFiles returns the key file of a client or, if that is not in dir, those of its kind.
+// Gateways are a kind of their own: services may start without a passphrase.
+func ClientKeyFiles(dir string, c *config.Client, all []config.Client) (paths []string) {
+	own := filepath.Join(Client(dir, c), "key")
+	_, err := os.Lstat(own)
+	if err == nil {
+		return []string{own}
+	}
+	for i := range all {
+		if all[i].IsGateway() == c.IsGateway() {
+			paths = append(paths, filepath.Join(Client(dir, &all[i]), "key"))
+		}
+	}
+	return paths
+}
+
+const (
+	// passphraseMax bounds the first line of a file that opens a key, in bytes. It is large, because
+	// releases up to 0.11 sealed keys with a line of any length.
+	passphraseMax = 64 << 20
+	// newPassphraseMax bounds a file that seals a key, in bytes.
+	newPassphraseMax = 64 << 10
+)
+
+// ReadPassphrase reads the passphrase that opens a key: the first line of a file, whatever follows.
+// Without a path it returns no passphrase.
 func ReadPassphrase(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
 	}
-	data, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("reading the passphrase: %w", err)
 	}
-	line, _, _ := bytes.Cut(data, []byte("\n"))
-	if len(line) == 0 {
+	defer f.Close()
+	line, err := bufio.NewReader(io.LimitReader(f, passphraseMax+1)).ReadBytes('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, fmt.Errorf("reading the passphrase: %w", err)
+	}
+	line = bytes.TrimSuffix(line, []byte("\n"))
+	switch {
+	case len(line) == 0:
 		return nil, fmt.Errorf("reading the passphrase: the first line of %s is empty", path)
+	case len(line) > passphraseMax:
+		return nil, fmt.Errorf("reading the passphrase: the first line of %s is longer than %s: name the file with the passphrase", path, terminal.Size(passphraseMax))
+	}
+	return line, nil
+}
+
+// ReadNewPassphrase reads the passphrase that seals a key. It refuses a file with further lines, such
+// as random bytes, whose first line may be a single letter. Without a path it returns no passphrase.
+func ReadNewPassphrase(path string) ([]byte, error) {
+	if path == "" {
+		return nil, nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("reading the passphrase: %w", err)
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, newPassphraseMax+1))
+	if err != nil {
+		return nil, fmt.Errorf("reading the passphrase: %w", err)
+	}
+	const advice = "write the passphrase on one line, or make one with: head -c 32 /dev/urandom | base64"
+	line, rest, _ := bytes.Cut(data, []byte("\n"))
+	switch {
+	case len(data) > newPassphraseMax:
+		return nil, fmt.Errorf("reading the passphrase: %s is larger than %s: %s", path, terminal.Size(newPassphraseMax), advice)
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}) || bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		return nil, fmt.Errorf("reading the passphrase: %s is text in UTF-16: save it as UTF-8", path)
+	case len(bytes.Trim(line, "\ufeff\r")) == 0:
+		return nil, fmt.Errorf("reading the passphrase: the first line of %s is empty", path)
+	case len(bytes.Trim(rest, "\r\n")) > 0:
+		return nil, fmt.Errorf("reading the passphrase: %s has several lines, and only the first would encrypt the key: %s", path, advice)
 	}
 	return line, nil
 }

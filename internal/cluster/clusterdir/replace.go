@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -27,8 +26,8 @@ import (
 // is enough.
 //
 // It writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
-// replica runs here or has data here.
-func ReplaceReplica(ctx context.Context, log *slog.Logger, dir string, id uint32, hosts []string, passphrase []byte) (*config.Cluster, error) {
+// replica runs here or has data here. Only with clearText may a sealed key lose its passphrase.
+func ReplaceReplica(ctx context.Context, dir string, id uint32, hosts []string, passphrase []byte, clearText bool) (*config.Cluster, error) {
 	path, cluster, err := clusterIn(ctx, dir)
 	if err != nil {
 		return nil, err
@@ -44,7 +43,11 @@ func ReplaceReplica(ctx context.Context, log *slog.Logger, dir string, id uint32
 	if err := vacant(home, id); err != nil {
 		return nil, err
 	}
-	warnOfClearText(log, home, passphrase)
+	if passphrase == nil && !clearText {
+		if err := KeepSealed("--passphrase-file", ReplicaKeyFiles(dir, wire.ReplicaID(id))...); err != nil {
+			return nil, err
+		}
+	}
 	return cluster, Rekey(cluster, path, who, &cluster.Replicas[id].Key, home, passphrase)
 }
 
@@ -100,21 +103,12 @@ func vacant(home string, id uint32) error {
 	return nil
 }
 
-// warnOfClearText logs that a new key file will be less protected than the one that it replaces.
-func warnOfClearText(log *slog.Logger, home string, passphrase []byte) {
-	if passphrase == nil && Sealed(filepath.Join(home, "key")) {
-		log.Warn("the new key file is in clear text, although the old one is encrypted with a passphrase: --passphrase-file FILE encrypts it", "dir", home)
-	}
-}
-
-// ReplaceClient gives a client, such as a gateway, a new key and keeps its number and name.
-// Each replica refuses the old key once it has read the new cluster.toml. An ordered operation can
-// revoke the old key's rights before that, at all replicas at once: an export policy without the
-// client's name.
+// ReplaceClient gives a client of a cluster without an operator a new key, and keeps its number and
+// name. The replicas refuse the old key once a quorum has read the new cluster.toml.
 //
 // It writes the new key and cluster.toml, and returns the changed cluster and client. passphrase
-// seals a gateway's key, and personal any other.
-func ReplaceClient(ctx context.Context, log *slog.Logger, dir string, id wire.ClientID, passphrase, personal []byte) (*config.Cluster, *config.Client, error) {
+// seals a gateway's key, and personal any other. Only with clearText may a sealed key lose that.
+func ReplaceClient(ctx context.Context, dir string, id wire.ClientID, passphrase, personal []byte, clearText bool) (*config.Cluster, *config.Client, error) {
 	path, cluster, err := clusterIn(ctx, dir)
 	if err != nil {
 		return nil, nil, err
@@ -123,14 +117,20 @@ func ReplaceClient(ctx context.Context, log *slog.Logger, dir string, id wire.Cl
 	if i < 0 {
 		return nil, nil, exit.With(exit.Usage, fmt.Errorf("--replace-client %d: %s has no [[client]] with that id", id, path))
 	}
-	if cluster.Clients[i].KeyNumber > 0 {
-		return nil, nil, fmt.Errorf("--replace-client %d: the replicated state has a newer key for it, which overrides cluster.toml; use bfsd key replace --config %s %d", id, terminal.Quote(path), id)
+	client := &cluster.Clients[i]
+	if client.KeyNumber > 0 || slices.ContainsFunc(cluster.Clients, func(c config.Client) bool { return c.Operator }) {
+		return nil, nil, fmt.Errorf("--replace-client %d: the cluster has an operator, so no cluster.toml changes a key: use bfsd key replace --config %s %d, "+
+			"or bfsd rescue begin if the keys of all operators are lost", id, terminal.Quote(path), id)
+	}
+	flag := "--passphrase-file"
+	if !client.IsGateway() {
+		passphrase, flag = personal, "--encrypt"
+	}
+	if passphrase == nil && !clearText {
+		if err := KeepSealed(flag, ClientKeyFiles(dir, client, cluster.Clients)...); err != nil {
+			return nil, nil, err
+		}
 	}
 	who := wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
-	home := Client(dir, &cluster.Clients[i])
-	if !cluster.Clients[i].IsGateway() {
-		passphrase = personal
-	}
-	warnOfClearText(log, home, passphrase)
-	return cluster, &cluster.Clients[i], Rekey(cluster, path, who, &cluster.Clients[i].Key, home, passphrase)
+	return cluster, client, Rekey(cluster, path, who, &client.Key, Client(dir, client), passphrase)
 }

@@ -196,7 +196,7 @@ func (c *administered) keepKey(name string) (refused func()) {
 // replaceByInit gives the hub and replica 2 new keys, and restarts all members.
 func (c *administered) replaceByInit() string {
 	refused := c.keepKey("hub")
-	said := c.Run("init", "--dir", c.dir, "--replace-client", fmt.Sprint(c.hub().ID)) + c.Run("init", "--dir", c.dir, "--replace", "2")
+	said := c.bfsd("key replace hub") + c.Run("init", "--dir", c.dir, "--replace", "2")
 	c.gateway.Stop()
 	for _, r := range c.file().Replicas {
 		c.members[r.Peer].Stop()
