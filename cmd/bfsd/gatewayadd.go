@@ -60,7 +60,8 @@ func (c gatewayAddCmd) Run(p *process) error {
 
 // newClientFlags belong to the commands that add a gateway, an operator or a backup key.
 type newClientFlags struct {
-	Seal string `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal      string `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	NoEncrypt bool   `xor:"encrypt" help:"Write the new key in clear text, although the old ones are encrypted."`
 	operatorFlags
 }
 
@@ -69,7 +70,7 @@ func (c newClientFlags) add(p *process, client config.Client) error {
 }
 
 func (c newClientFlags) addGranted(p *process, client config.Client, grant operator.Grant) error {
-	passphrase, err := clusterdir.ReadPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
 	if err != nil {
 		return err
 	}
@@ -78,6 +79,10 @@ func (c newClientFlags) addGranted(p *process, client config.Client, grant opera
 		return err
 	}
 	defer o.Close()
+	passphrase, err = o.NewPassphrase(&client, passphrase, c.NoEncrypt)
+	if err != nil {
+		return err
+	}
 	added, home, err := o.AddGranted(client, passphrase, grant)
 	if err != nil {
 		return err

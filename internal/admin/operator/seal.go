@@ -11,12 +11,6 @@ import (
 	"bfsd/replica/config"
 )
 
-// passphraseFor is NewPassphrase without the refusal.
-func (o *Operator) passphraseFor(c *config.Client, named []byte) []byte {
-	passphrase, _ := o.NewPassphrase(c, named, false)
-	return passphrase
-}
-
 // NewPassphrase returns the passphrase that seals a client's new key file; nil leaves it in clear
 // text. If the command names none, and does not ask for clearText, the key is protected like the old
 // ones: if those are sealed, it gets the operator's passphrase, and fails without one.
