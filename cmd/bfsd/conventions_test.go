@@ -31,7 +31,7 @@ type convention struct {
 
 var conventions = map[string]convention{
 	"up": {}, "replica": {args: "--id 0"}, "gateway run": {}, "plain": {},
-	"init":   {irreversible, "--dir . --replace-client 100"},
+	"init":   {irreversible, "--dir . --replace 1"},
 	"deploy": {irreversible, ""},
 
 	"gateway list":   {printsData, ""},
@@ -227,7 +227,7 @@ func TestASuggestedFlagIsCloseAndChangesNothing(t *testing.T) {
 	slices.Sort(attempts)
 	attempts = slices.Compact(attempts)
 	changing := strings.Fields("yes force on off all up-to delete reset restore pause cancel undo discard despite replace replace-client " +
-		"drop replace-config clear-export new-store days max-bytes max-files every hourly daily weekly default to skip trust-local-users")
+		"no-encrypt replace-config clear-export new-store days max-bytes max-files every hourly daily weekly default to skip trust-local-users")
 	for name, command := range commands {
 		for _, attempt := range attempts {
 			meant := suggestFlag("--"+attempt, command.Flags)
