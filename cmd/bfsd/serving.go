@@ -32,13 +32,14 @@ type frontendFlags struct {
 	TLSDir string `name:"tls-dir" env:"BFSD_TLS_DIR" placeholder:"DIR" help:"The directory with tls.crt, tls.key and ca.crt, the certificate authority (CA) of the client hosts (default: tls beside the key)."`
 
 	TrustLocalUsers bool `env:"BFSD_TRUST_LOCAL_USERS" help:"Let every user of this machine act as any user, also as root. Without this, on Linux, a program that connects by itself acts as the user who runs it."`
-	ReservedPorts   bool `env:"BFSD_RESERVED_PORTS" help:"Deny calls that other hosts send from ports above 1023, which any of their users can open."`
+	NoReservedPorts bool `help:"Accept calls that other hosts send from ports above 1023, as through NAT. Every account there can then act as any user. BFSD_RESERVED_PORTS=0 does the same."`
+	ReservedPorts   bool `hidden:"" default:"true" env:"BFSD_RESERVED_PORTS" help:"The opposite of --no-reserved-ports."`
 }
 
 func (f frontendFlags) frontend() server.Frontend {
 	return server.Frontend{
 		Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4, TLS: f.TLS, TLSDir: f.TLSDir,
-		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, ReservedPorts: f.ReservedPorts},
+		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, AnyPort: f.NoReservedPorts || !f.ReservedPorts},
 		Copy:    os.Getenv(supervisor.CopyEnv),
 	}
 }

@@ -21,9 +21,9 @@ type Client struct {
 }
 
 // Dial connects to a server that serves NFS and MOUNT at addr. Calls carry AUTH_SYS credentials with the user and group of this
-// process.
+// process, and come from a reserved port if it may bind one.
 func Dial(ctx context.Context, addr string) (*Client, error) {
-	nc, err := resolve.Dial(ctx, addr)
+	nc, err := resolve.DialWith(ctx, resolve.ConnectReserved, addr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to nfs server: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"strings"
 	"testing"
 
 	"bfsd/internal/core/denials"
@@ -15,10 +16,10 @@ import (
 func TestRefusalsHaveTheirReasons(t *testing.T) {
 	log := denials.Attach(slog.New(slog.DiscardHandler))
 	oneGroup := func(context.Context, uint32) ([]uint32, error) { return []uint32{100}, nil }
-	g := Policy{ReservedPorts: true}.newGuard(t.Context(), "", oneGroup, log)
+	g := Policy{}.newGuard(t.Context(), "", oneGroup, log)
 	from := netip.MustParseAddrPort("192.0.2.1:1024")
 	refusal, found := errors.AsType[*denials.Error](g.checkPort(from))
-	if !found || refusal.Reason != denials.Port {
+	if !found || refusal.Reason != denials.Port || !strings.Contains(refusal.Why, "--no-reserved-ports") {
 		t.Errorf("an unreserved port is refused with %v", refusal)
 	}
 	for _, claimed := range []uint32{1000, 0} {

@@ -1,7 +1,8 @@
 // Package callers decides whom an NFS call may name. With AUTH_SYS a call states its user, and the
 // server relies on the client's kernel for that. But any user can open a socket. On the front end's
 // own machine Linux tells who owns it, and its calls act as that user, unless its port is
-// reserved. Of other machines only the port is known.
+// reserved. Of other machines only the port is known, so they must call from a reserved one. Off
+// Linux that holds for the front end's own machine, too.
 //
 // Start reading at guard.admit. owner.go finds the owner of a socket.
 package callers
@@ -28,7 +29,7 @@ import (
 // Policy has the operator's choices. The zero value is the default.
 type Policy struct {
 	TrustLocalUsers bool // --trust-local-users
-	ReservedPorts   bool // --reserved-ports
+	AnyPort         bool // --no-reserved-ports
 }
 
 const (
@@ -76,7 +77,7 @@ func (g *guard) admit(from, to netip.AddrPort, nc net.Conn) (rpc.Confine, error)
 	if nc != nil && !isSocket { // a simulated network has no users
 		return nil, nil
 	}
-	if g.TrustLocalUsers && !g.ReservedPorts {
+	if g.TrustLocalUsers && (g.AnyPort || from.Addr().IsLoopback()) {
 		return nil, nil
 	}
 	s := sender{from: from, to: to, conn: nc}
@@ -118,11 +119,12 @@ func (g *guard) admitOwner(space listen.Space, s sender) (rpc.Confine, error) {
 // errPort omits the port, so that the log takes a host's attempts for repetitions.
 var errPort = &denials.Error{
 	Reason: denials.Port,
-	Why:    "the source port is not reserved, as --reserved-ports demands; mount as root, with the option resvport",
+	Why: "the source port is above 1023, so any account of that host may have opened it; mount as root, with the option resvport " +
+		"and without NAT, or trust all accounts: start this front end with --no-reserved-ports or BFSD_RESERVED_PORTS=0",
 }
 
 func (g *guard) checkPort(from netip.AddrPort) error {
-	if g.ReservedPorts && from.Port() >= reservedEnd {
+	if !g.AnyPort && from.Port() >= reservedEnd {
 		return errPort
 	}
 	return nil

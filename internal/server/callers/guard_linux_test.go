@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/cluster/listen"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netns"
@@ -127,12 +128,12 @@ func TestACallFromThisMachineActsAsTheOwnerOfItsSocket(t *testing.T) {
 		} {
 			s, _ := connect(t, network, here, here, ann, from, to)
 			expect(t, here, Policy{}, "", s, ann)
-			expect(t, here, Policy{ReservedPorts: true}, "", s, ann)
+			expect(t, here, Policy{AnyPort: true}, "", s, ann)
 			expect(t, here, Policy{TrustLocalUsers: true}, "", s, anybody)
-			expect(t, here, Policy{TrustLocalUsers: true, ReservedPorts: true}, "", s, anybody)
+			expect(t, here, Policy{TrustLocalUsers: true, AnyPort: true}, "", s, anybody)
 		}
 		s, _ := connect(t, network, here, here, 0, "127.0.0.1:0", "127.0.0.1")
-		expect(t, here, Policy{ReservedPorts: true}, "", s, anybody)
+		expect(t, here, Policy{}, "", s, anybody)
 	}
 }
 
@@ -146,7 +147,7 @@ func TestAGatewayInANamespaceKnowsTheUsersOutsideIt(t *testing.T) {
 	}
 }
 
-func TestOtherMachinesNeedReservedPortsOnlyIfTheOperatorSaysSo(t *testing.T) {
+func TestOtherMachinesNeedReservedPorts(t *testing.T) {
 	here, there := machines(t)
 	for _, nonlocal := range []string{"0", "1"} { // as on machines that share an address
 		set(t, here, "ipv4/ip_nonlocal_bind", nonlocal)
@@ -154,13 +155,46 @@ func TestOtherMachinesNeedReservedPortsOnlyIfTheOperatorSaysSo(t *testing.T) {
 		for _, network := range []string{"tcp", "udp"} {
 			for from, to := range map[string]string{"10.9.0.2": "10.9.0.1", "[fd09::2]": "fd09::1"} {
 				s, _ := connect(t, network, here, there, ann, from+":0", to)
-				expect(t, here, Policy{}, "", s, anybody)
-				expect(t, here, Policy{ReservedPorts: true}, "", s, denied)
+				expect(t, here, Policy{}, "", s, denied)
+				expect(t, here, Policy{TrustLocalUsers: true}, "", s, denied)
+				expect(t, here, Policy{AnyPort: true}, "", s, anybody)
 				s, _ = connect(t, network, here, there, 0, from+":70"+nonlocal, to)
-				expect(t, here, Policy{ReservedPorts: true}, "", s, anybody)
+				expect(t, here, Policy{}, "", s, anybody)
 			}
 		}
 	}
+}
+
+func TestOurClientsCallFromAReservedPortIfTheyMay(t *testing.T) {
+	here, there := machines(t)
+	l, err := here.Listen(t.Context(), "10.9.0.1:2049")
+	kit.Must(t, err)
+	defer l.Close()
+	expectDial := func(want int, prepare func() error) {
+		t.Helper()
+		var client *nfsclient.Client
+		kit.Must(t, there.Do(func() error {
+			err := prepare()
+			if err != nil {
+				return err
+			}
+			client, err = nfsclient.Dial(t.Context(), l.Addr().String())
+			return err
+		}))
+		t.Cleanup(func() { client.Close() })
+		nc, err := l.Accept()
+		kit.Must(t, err)
+		t.Cleanup(func() { nc.Close() })
+		s := sender{from: netip.MustParseAddrPort(nc.RemoteAddr().String()), to: netip.MustParseAddrPort(l.Addr().String()), conn: nc}
+		expect(t, here, Policy{}, "", s, want)
+	}
+	for range 100 { // some of them first choose a port that is in use
+		expectDial(anybody, func() error { return nil })
+	}
+	expectDial(denied, func() error {
+		// Only the namespace's own thread loses its privileges.
+		return unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &new([2]unix.CapUserData)[0])
+	})
 }
 
 // The kernel shows user 0 for a closed socket, and nothing for one that was reset. Their calls can
@@ -252,7 +286,7 @@ func TestAGuardWithoutDescriptorsDecidesNothing(t *testing.T) {
 	remote, _ := connect(t, "tcp", here, there, ann, "10.9.0.2:0", "10.9.0.1")
 	var limit syscall.Rlimit
 	kit.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
-	for s, p := range map[sender]Policy{mount: {}, program: {}, datagram: {}, remote: {TrustLocalUsers: true, ReservedPorts: true}} {
+	for s, p := range map[sender]Policy{mount: {}, program: {}, datagram: {}, remote: {TrustLocalUsers: true}} {
 		g := p.newGuard(t.Context(), "", accounts, slog.New(slog.DiscardHandler))
 		var refusal error
 		kit.Must(t, here.Do(func() error {

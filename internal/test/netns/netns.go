@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/resolve"
 )
 
 // terminateWait is the time between SIGTERM and SIGKILL for a process of Command.
@@ -168,10 +170,11 @@ func (n *Namespace) Listen(ctx context.Context, address string) (net.Listener, e
 	return open(n, "listen", address, func() (net.Listener, error) { return new(net.ListenConfig).Listen(ctx, "tcp", address) })
 }
 
-// Dial opens a TCP connection from inside the namespace. The host of address must be an IP address. Dial and Listen
-// calls of a namespace run one at a time: give ctx a deadline if the peer may not answer.
+// Dial opens a TCP connection from inside the namespace, from a reserved port as a mount does. The
+// host of address must be an IP address. Dial and Listen calls of a namespace run one at a time:
+// give ctx a deadline if the peer may not answer.
 func (n *Namespace) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return open(n, "dial", address, func() (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "tcp", address) })
+	return open(n, "dial", address, func() (net.Conn, error) { return resolve.ConnectReserved(ctx, "tcp", address) })
 }
 
 func open[S any](n *Namespace, verb, address string, f func() (S, error)) (socket S, err error) {
