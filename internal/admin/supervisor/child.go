@@ -59,7 +59,7 @@ func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error
 	args = append(args, "--frontend", c.Frontend.Kind, "--read-timeout", c.Frontend.ReadTimeout.String(), "--log-level", c.LogLevel.String())
 	args = append(args, "--nfs4-acl", c.Frontend.ACL4, fmt.Sprintf("--manage-gids=%t", c.Frontend.ManageGIDs))
 	args = append(args, fmt.Sprintf("--trust-local-users=%t", c.Frontend.Callers.TrustLocalUsers))
-	args = append(args, fmt.Sprintf("--reserved-ports=%t", c.Frontend.Callers.ReservedPorts))
+	args = append(args, fmt.Sprintf("--reserved-ports=%t", !c.Frontend.Callers.AnyPort))
 	args = append(args, "--tls", cmp.Or(c.Frontend.TLS, certs.Auto), "--tls-dir="+c.Frontend.TLSDir)
 	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
 	// waited for.

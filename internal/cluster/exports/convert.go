@@ -29,8 +29,8 @@ func Convert(text string, lookup func(host string) ([]net.IPAddr, error)) (_ *co
 		return nil, nil, fmt.Errorf("it has %d clients, and a policy %d at most", len(entries), most)
 	}
 	c := conversion{lookup: lookup}
-	if i := slices.IndexFunc(entries, func(e etcEntry) bool { return !e.insecure }); i >= 0 {
-		c.note(&entries[i], "no policy has the default option secure; run front ends on the network with --reserved-ports")
+	if i := slices.IndexFunc(entries, func(e etcEntry) bool { return e.insecure }); i >= 0 {
+		c.note(&entries[i], "no policy has the option insecure; if these hosts call from ports above 1023, give them a front end with --no-reserved-ports")
 	}
 	var paths []string
 	byPath := map[string][]etcEntry{}

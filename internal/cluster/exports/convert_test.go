@@ -38,9 +38,16 @@ func converted(text string) (entries, notes string) {
 	return strings.Join(all, "; "), strings.Join(told, "\n")
 }
 
+func TestTheOptionSecureNeedsNoNote(t *testing.T) {
+	if _, notes := converted("/a *(secure)"); strings.Contains(notes, "reserved-ports") {
+		t.Errorf("the default has the note %q", notes)
+	}
+}
+
 func TestEtcExportsAreConvertedWithoutWideningAccess(t *testing.T) {
 	for _, c := range [][3]string{
-		{"/a", "/a ro root", "--reserved-ports"},
+		{"/a", "/a ro root", ""},
+		{"/a *(insecure)", "/a ro root", "--no-reserved-ports"},
 		{"/a desk (rw)", "/a ro root 10.0.0.9/32; /a root", "a space before"},
 		{"/a desk -rw", "/a ro root 10.0.0.9/32; /a root", "every client host"},
 		{"/a -rw 10.0.0.1 desk() -no_root_squash fd00::/8", "/a root 10.0.0.1/32 10.0.0.9/32; /a fd00::/8", "present addresses"},
