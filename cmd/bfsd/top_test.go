@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -35,7 +33,7 @@ func countingCluster(t *testing.T, kinds string) string {
 	kit.Must(t, err)
 	for id, kind := range strings.Fields(kinds) {
 		report := activity.Report{Cluster: cluster.ID.String(), Replica: id, Rates: activity.Rates{Rows: busyRows}}
-		handler := statuspage.JSON(slog.Default(), func(context.Context) (any, error) { return report, nil })
+		var handler http.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(report) })
 		switch kind {
 		case "lying":
 			accused := activity.Row{Caller: activity.Caller{Gateway: "innocent"}, Counts: activity.Counts{Locks: 1e9}}

@@ -15,7 +15,6 @@ spec:
   template:
     metadata:
       labels: {app.kubernetes.io/name: bfsd, app.kubernetes.io/component: gateway, bfsd/gateway: "100"}
-      annotations: {prometheus.io/scrape: "true", prometheus.io/port: "12080"}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # their variables would begin with BFSD_, like the program's own
@@ -35,23 +34,23 @@ spec:
       containers:
         - name: gateway
           image: "bfsd:0.12"
-          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=0.0.0.0:12080"]
+          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=127.0.0.1:12080"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
           ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: 12080}
           imagePullPolicy: IfNotPresent
           startupProbe:
-            httpGet: {path: /healthz, port: status}
+            httpGet: {path: /healthz, port: status, host: 127.0.0.1}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 30
           livenessProbe: # not /readyz: a restart does not help a member that waits for others
-            httpGet: {path: /healthz, port: status}
+            httpGet: {path: /healthz, port: status, host: 127.0.0.1}
             timeoutSeconds: 10
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: status}
+            httpGet: {path: /readyz, port: status, host: 127.0.0.1}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

@@ -1,6 +1,7 @@
 # For a cluster of four with the shipped units; put your hosts in, and list every gateway. The rules
-# and the dashboard expect these job names. The status addresses speak plain HTTP without a
-# password: keep them on a network that you trust.
+# and the dashboard expect these job names. The status addresses speak plain HTTP: keep them on a
+# network that you trust. docs/monitoring.md has the drop-in that a gateway needs for its job, and
+# the token without which labels have pseudonyms in place of names.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

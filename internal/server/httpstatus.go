@@ -102,8 +102,6 @@ func serveStatus(ctx context.Context, l net.Listener, node *statusSource, page s
 		}
 		return verdict.Ready(status, node.current().F())
 	})
-	mux.Handle("GET /status", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Status(ctx) }))
-	mux.Handle("GET /api/replica", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Watch(ctx) }))
-	mux.Handle("GET /api/top", statuspage.JSON(page.Log, func(ctx context.Context) (any, error) { return node.Top(ctx) }))
+	statuspage.HandleReplica(mux, page, node)
 	return statuspage.Serve(ctx, l, mux, page, registry)
 }

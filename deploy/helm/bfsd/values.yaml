@@ -30,7 +30,8 @@ gateway:
   kind: DaemonSet # one for each node. Or Deployment, whose pod every drain evicts
   imageTag: "" # holds the gateways back while the replicas are upgraded; default: image.tag
   nfsPort: 12049 # on the node's loopback
-  statusPort: 12080 # on all addresses of the node
+  statusPort: 12080 # on the node's loopback
+  publishStatus: false # serves statusPort on all addresses of the node, as monitoring.enabled does
   resources:
     requests: {cpu: 200m, memory: 256Mi}
     limits: {memory: 1Gi}
@@ -66,6 +67,7 @@ volume:
 monitoring:
   enabled: false
   labels: {} # those by which your Prometheus selects monitors and rules
+  tokenSecret: "" # a Secret whose key "token" has the output of bfsd status --token; default: labels have pseudonyms
 
 # Only for helm template: helm install needs the namespace before it starts.
 renderNamespace: false

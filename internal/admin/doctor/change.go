@@ -65,7 +65,7 @@ func (c *Change) askNewcomers(ctx context.Context, timeout time.Duration) {
 	for i := range c.Newcomers {
 		n := &c.Newcomers[i]
 		wg.Go(func() {
-			if r := ask(ctx, nil, n.Status, timeout, time.Now); r.Joins() {
+			if r := ask(ctx, nil, "", n.Status, timeout, time.Now); r.Joins() {
 				n.PID, n.Joining = r.PID, r.Epoch.Joining
 			}
 		})

@@ -5,6 +5,7 @@
 //
 // Every value comes from a replica that may be faulty: answers are limited in size, and text is
 // inserted as text, never as markup. The page changes nothing, and loads nothing from elsewhere.
+// Other hosts see names only with a token (names.go).
 //
 // The package knows neither NFS nor the process that serves the page. Start reading at page.go for
 // the served files, or at picture.go for how answers are combined.

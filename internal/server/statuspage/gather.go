@@ -93,6 +93,6 @@ func (g *gatherer) fetch(ctx context.Context, id int, addr string) (report obser
 	if addr == "" {
 		return report, errors.New("it has no status address in cluster.toml")
 	}
-	err = Get(ctx, g.client, addr, "/api/replica", reportBytesMax, &report)
+	err = Get(ctx, g.client, Token(g.cfg.Cluster), addr, "/api/replica", reportBytesMax, &report)
 	return report, err
 }

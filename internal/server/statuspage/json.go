@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -14,21 +13,39 @@ import (
 
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
+	"bfsd/internal/server/activity"
 	"bfsd/replica/observe"
 	"bfsd/replica/transport"
 )
 
-// JSON serves what get returns, at a status address.
-func JSON(log *slog.Logger, get func(context.Context) (any, error)) http.Handler {
+// Source gives a replica's answers at its status address.
+type Source interface {
+	Status(ctx context.Context) (observe.Status, error)
+	Watch(ctx context.Context) (observe.Report, error)
+	Top(ctx context.Context) (activity.Report, error)
+}
+
+// HandleReplica adds a replica's answers to a mux.
+func HandleReplica(mux *http.ServeMux, cfg Config, source Source) {
+	mux.Handle("GET /status", serveJSON(cfg, source.Status, nameFilter.status))
+	mux.Handle("GET /api/replica", serveJSON(cfg, source.Watch, nameFilter.report))
+	mux.Handle("GET /api/top", serveJSON(cfg, source.Top, nameFilter.top))
+}
+
+// serveJSON serves what get returns. Those who may not see names get it through filter.
+func serveJSON[T any](cfg Config, get func(context.Context) (T, error), filter func(nameFilter, T) T) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		v, err := get(r.Context())
 		if err != nil {
 			http.Error(w, terminal.ErrorText(err), http.StatusServiceUnavailable)
 			return
 		}
+		if !maySeeNames(cfg.Cluster, r) {
+			v = filter(nameFilter{cfg.Cluster}, v)
+		}
 		w.Header().Set("Content-Type", "application/json")
 		if err := json.NewEncoder(w).Encode(v); err != nil {
-			log.Debug("status not sent", "path", r.URL.Path, "to", r.RemoteAddr, "err", err)
+			cfg.Log.Debug("status not sent", "path", r.URL.Path, "to", r.RemoteAddr, "err", err)
 		}
 	})
 }
@@ -41,12 +58,15 @@ type statusError struct {
 
 func (e statusError) Error() string { return "it answered " + e.text }
 
-// Get reads into v what JSON serves at a path of a status address. A faulty replica may serve anything, so the answer has
-// at most so many bytes.
-func Get(ctx context.Context, client *http.Client, addr, path string, most int64, v any) error {
+// Get reads into v the JSON at a path of a status address. A faulty replica may serve anything, so
+// the answer has at most so many bytes. Without the Token, another host's answer has no names.
+func Get(ctx context.Context, client *http.Client, token, addr, path string, most int64, v any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
 		return err
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	resp, err := client.Do(req)
 	if err != nil {
@@ -94,7 +114,13 @@ func machineClient() *http.Client {
 // Status gets the status that a replica serves at an address. dial is the network; nil: the
 // machine's. It follows no redirects: a faulty replica could make this machine send requests anywhere.
 // A deadline of ctx must start after the look-up of addr: see resolve.WithTimeout.
-func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.Status, err error) {
+// Another host's status has pseudonyms in place of names.
+func Status(ctx context.Context, dial transport.Dial, addr string) (observe.Status, error) {
+	return NamedStatus(ctx, dial, "", addr)
+}
+
+// NamedStatus is Status with a Token, for which a replica tells names.
+func NamedStatus(ctx context.Context, dial transport.Dial, token, addr string) (s observe.Status, err error) {
 	if addr == "" {
 		return s, errors.New("it has no status address")
 	}
@@ -105,6 +131,6 @@ func Status(ctx context.Context, dial transport.Dial, addr string) (s observe.St
 			DialContext:       func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
 		}
 	}
-	err = Get(ctx, client, addr, "/status", statusBytesMax, &s)
+	err = Get(ctx, client, token, addr, "/status", statusBytesMax, &s)
 	return s, err
 }

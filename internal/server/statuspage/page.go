@@ -52,6 +52,7 @@ func Handler(cfg Config) http.Handler {
 			_, _ = w.Write(content) // an error means that the client has gone
 		})
 	}
-	mux.Handle("GET /api/cluster", JSON(cfg.Log, func(ctx context.Context) (any, error) { return g.picture(ctx), nil }))
+	picture := func(ctx context.Context) (Picture, error) { return g.picture(ctx), nil }
+	mux.Handle("GET /api/cluster", serveJSON(cfg, picture, nameFilter.picture))
 	return Guard(cfg, mux)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"bfsd/internal/cluster/listen"
+	"bfsd/replica/config"
 )
 
 // Serve serves the page, the metrics and mux's handlers on l until ctx ends, all behind the page's guard.
@@ -23,7 +24,7 @@ func Serve(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config,
 
 // ServeMetrics is Serve without the page.
 func ServeMetrics(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config, metrics *prometheus.Registry) error {
-	mux.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	mux.Handle("GET /metrics", metricsHandler(page.Cluster, metrics))
 	open := newConnections(listen.Connections(listen.StatusPage))
 	server := &http.Server{
 		Handler: Guard(page, mux), ConnState: open.follow,
@@ -36,4 +37,17 @@ func ServeMetrics(ctx context.Context, l net.Listener, mux *http.ServeMux, page 
 		return fmt.Errorf("serving the status page on %s: %w", l.Addr(), err)
 	}
 	return nil
+}
+
+func metricsHandler(cluster *config.Cluster, metrics prometheus.Gatherer) http.Handler {
+	options := promhttp.HandlerOpts{MaxRequestsInFlight: 4}
+	named := promhttp.HandlerFor(metrics, options)
+	filtered := promhttp.HandlerFor(nameFilter{cluster}.metrics(metrics), options)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if maySeeNames(cluster, r) {
+			named.ServeHTTP(w, r)
+			return
+		}
+		filtered.ServeHTTP(w, r)
+	})
 }

@@ -59,7 +59,7 @@ func askRates(ctx context.Context, client *http.Client, cluster *config.Cluster,
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var report activity.Report
-	err := Get(ctx, client, addr, "/api/top", topBytesMax, &report)
+	err := Get(ctx, client, Token(cluster), addr, "/api/top", topBytesMax, &report)
 	refusal, _ := errors.AsType[statusError](err)
 	switch {
 	case refusal.code == http.StatusNotFound:

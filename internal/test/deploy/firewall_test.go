@@ -93,9 +93,17 @@ func (l *lab) checkFirewalls() {
 	}
 }
 
-// scrape fetches the metrics of each target of the shipped prometheus.yml.
+// scrape opens the gateway's status port as the manual says, and fetches the metrics of each target
+// of the shipped prometheus.yml. The lab's systemctl knows no drop-ins, so it gets a whole unit.
 func (l *lab) scrape() {
 	l.t.Helper()
+	l.sh(desk, `set -e
+grep -v ^ExecStart= /usr/lib/systemd/system/bfsd-gateway.service >/etc/systemd/system/bfsd-gateway.service
+cat >>/etc/systemd/system/bfsd-gateway.service <<END
+`+statusDropIn(l.t)+`END
+systemctl daemon-reload
+systemctl restart bfsd-gateway
+stat -f /mnt/bfsd`)
 	targets := regexp.MustCompile(`"(\w+\.example):(\d+)"`).FindAllStringSubmatch(kit.Read(l.t, deployDir+"prometheus/prometheus.yml"), -1)
 	if len(targets) < 5 {
 		l.t.Fatalf("prometheus.yml has the targets %q, want four replicas and a gateway", targets)

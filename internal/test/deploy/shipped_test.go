@@ -84,10 +84,20 @@ func (c *shippedCluster) startReplica(id int, program string, env ...string) *ha
 	return c.startUnit(deployDir+"bfsd-replica@.service", strconv.Itoa(id), program, env...)
 }
 
-// startGateway returns when the gateway is ready.
+// statusDropIn returns the manual's drop-in that opens a gateway's status port.
+func statusDropIn(t *testing.T) string {
+	t.Helper()
+	block := regexp.MustCompile("(?s)<!-- test: gateway-status -->\n```ini\n(.*?)```")
+	return block.FindStringSubmatch(kit.Read(t, deployDir+"../docs/monitoring.md"))[1]
+}
+
+// startGateway starts a gateway that Prometheus reaches, and returns when it is ready.
 func (c *shippedCluster) startGateway() *harness.Server {
 	c.t.Helper()
-	gateway := c.startUnit(deployDir+"bfsd-gateway.service", "", testbin.Bfsd(c.t))
+	unit := filepath.Join(c.dir, "scraped-gateway.service")
+	dropIn := strings.Replace(statusDropIn(c.t), "ExecStart=bfsd ", "ExecStart=/usr/local/bin/bfsd ", 1)
+	kit.Write(c.t, unit, execStart.ReplaceAllString(kit.Read(c.t, deployDir+"bfsd-gateway.service"), "")+dropIn, 0o644)
+	gateway := c.startUnit(unit, "", testbin.Bfsd(c.t))
 	gateway.AwaitReady()
 	return gateway
 }

@@ -119,7 +119,7 @@ func (c *creator) follow(reached [][]time.Duration) {
 	batches := map[uint64][]observe.Flow{}
 	for _, r := range c.cluster.Replicas {
 		var report observe.Report
-		if err := statuspage.Get(c.b.Context(), http.DefaultClient, r.Status, "/api/replica", 1<<20, &report); err != nil {
+		if err := statuspage.Get(c.b.Context(), http.DefaultClient, "", r.Status, "/api/replica", 1<<20, &report); err != nil {
 			c.b.Fatal(err)
 		}
 		for _, f := range report.Flows {

@@ -40,7 +40,7 @@ func TestManifestsAreTheChartsOutput(t *testing.T) {
 	port := regexp.MustCompile(`(?s)job_name: bfsd-gateway.*?:(\d+)"`).FindStringSubmatch(kit.Read(t, deployDir+"prometheus/prometheus.yml"))[1]
 	for file, want := range map[string]string{
 		"replicas.yaml":     `image: "bfsd:` + release + `"`,
-		"gateway.yaml":      "--status=0.0.0.0:" + port,
+		"gateway.yaml":      "--status=127.0.0.1:" + port,
 		"volume.yaml":       "mountOptions: [" + strings.ReplaceAll(options, ",", ", ") + "]",
 		"storageclass.yaml": "mountOptions: " + options,
 	} {
@@ -82,6 +82,21 @@ func TestChartGivesACertificateToTheNamedGatewayAlone(t *testing.T) {
 	for _, want := range []string{"--nfs=0.0.0.0:12049", "secretName: bfsd-gateway-101-tls", "BFSD_TLS_DIR, value: /etc/bfsd-tls", "mountPath: /etc/bfsd-tls"} {
 		if strings.Contains(first, want) || !strings.Contains(second, want) {
 			t.Errorf("only the second gateway must have %s:\n%s", want, out)
+		}
+	}
+}
+
+func TestAGatewaysStatusLeavesItsNodeOnlyForPrometheus(t *testing.T) {
+	tier.Check(t)
+	d := newDesk(t, "helm")
+	for values, want := range map[string]string{
+		"gateway.tlsNodes[0]=a":                                "--status=127.0.0.1:",
+		"gateway.publishStatus=true":                           "--status=0.0.0.0:",
+		"monitoring.enabled=true":                              "--status=0.0.0.0:",
+		"monitoring.enabled=true,monitoring.tokenSecret=names": `credentials: {name: "names", key: token}`,
+	} {
+		if out := d.run(template + "--set gateway.nodes.a=100," + values); !strings.Contains(out, want) {
+			t.Errorf("with %s the manifests lack %s", values, want)
 		}
 	}
 }

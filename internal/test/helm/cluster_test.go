@@ -81,7 +81,8 @@ func install(k *kubelet) {
 			if s == nil || !s.started {
 				return false
 			}
-			return s.pod.Spec.Containers[0].LivenessProbe.failures == 0 && k.answers(s, httpGet{"/metrics", "status"}, time.Minute)
+			alive := s.pod.Spec.Containers[0].LivenessProbe
+			return alive.failures == 0 && k.answers(s, httpGet{"/metrics", "status", alive.HTTPGet.Host}, time.Minute)
 		})
 	}
 	if k.sync(); k.ready("") != 0 {

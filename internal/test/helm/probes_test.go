@@ -1,8 +1,10 @@
 package helm_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
 
@@ -18,7 +20,7 @@ type probe struct {
 	failures int // in a row
 }
 
-type httpGet struct{ Path, Port string }
+type httpGet struct{ Path, Port, Host string }
 
 func (p *probe) failed() bool { return p.failures >= p.FailureThreshold }
 
@@ -54,14 +56,28 @@ func (k *kubelet) answers(s *sandbox, get httpGet, timeout time.Duration) bool {
 	defer cancel()
 	for _, port := range s.pod.Spec.Containers[0].Ports {
 		if port.Name == get.Port {
-			url := fmt.Sprintf("http://%s:%d%s", s.ip, port.ContainerPort, get.Path)
+			url := fmt.Sprintf("http://%s:%d%s", cmp.Or(get.Host, s.ip), port.ContainerPort, get.Path)
 			request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 			kit.Must(k.t, err)
 			request.Close = true // a kubelet connects anew for each probe
-			code, _ := k.send(request)
-			return code == http.StatusOK
+			return k.probeFrom(s, get, request)
 		}
 	}
 	k.t.Fatalf("%s has no port %q", s.pod.Metadata.Name, get.Port)
 	return false
+}
+
+// probeFrom sends a probe as the node does, whose loopback is that of a pod with hostNetwork.
+func (k *kubelet) probeFrom(s *sandbox, get httpGet, request *http.Request) bool {
+	if get.Host == "" {
+		code, _ := k.send(request)
+		return code == http.StatusOK
+	}
+	node := &http.Transport{DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return s.net.Dial(ctx, addr) }}
+	response, err := node.RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode == http.StatusOK
 }

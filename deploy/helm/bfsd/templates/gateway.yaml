@@ -4,6 +4,7 @@
 {{- end }}
 {{- $labels := include "bfsd.labels" "gateway" }}
 {{- $kind := default "DaemonSet" $gateway.kind }}
+{{- $scraped := or $gateway.publishStatus .Values.monitoring.enabled }}
 {{- $nodeOf := dict }}
 {{- range $gateway.tlsNodes }}
 {{- if not (hasKey $gateway.nodes .) }}
@@ -38,7 +39,9 @@ spec:
   template:
     metadata:
       labels: { {{- $labels }}, bfsd/gateway: "{{ $id }}"}
+      {{- if $scraped }}
       annotations: {prometheus.io/scrape: "true", prometheus.io/port: "{{ $gateway.statusPort }}"}
+      {{- end }}
     spec:
       {{- include "bfsd.pod" $ | nindent 6 }}
       nodeSelector: {kubernetes.io/hostname: {{ quote $node -}} }
@@ -50,7 +53,7 @@ spec:
       containers:
         - name: gateway
           image: {{ printf "%s:%s" $.Values.image.repository (coalesce $gateway.imageTag $.Values.image.tag $.Chart.AppVersion) | quote }}
-          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs={{ ternary "0.0.0.0" "127.0.0.1" $tls }}:{{ $gateway.nfsPort }}", "--status=0.0.0.0:{{ $gateway.statusPort }}"]
+          args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs={{ ternary "0.0.0.0" "127.0.0.1" $tls }}:{{ $gateway.nfsPort }}", "--status={{ if $scraped }}0.0.0.0{{ else }}127.0.0.1{{ end }}:{{ $gateway.statusPort }}"]
           env: # not --dir, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
             {{- if $tls }}
@@ -59,7 +62,8 @@ spec:
             {{- end }}
           ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: {{ $gateway.statusPort -}} }
-          {{- include "bfsd.container" $ | nindent 10 }}
+          {{- /* The kubelet probes from the node's network, which is also this pod's. */}}
+          {{- include "bfsd.container" $ | replace "port: status}" "port: status, host: 127.0.0.1}" | nindent 10 }}
           resources:
             {{- toYaml $gateway.resources | nindent 12 }}
           volumeMounts:

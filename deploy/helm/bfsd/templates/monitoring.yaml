@@ -26,6 +26,10 @@ spec:
   endpoints:
     - port: status
       interval: 15s
+      {{- with $.Values.monitoring.tokenSecret }}
+      authorization:
+        credentials: {name: {{ quote . }}, key: token}
+      {{- end }}
       relabelings:
         - {targetLabel: job, replacement: bfsd-{{ . -}} } # as alerts and dashboard expect
         - targetLabel: instance # a pod's address changes at each restart

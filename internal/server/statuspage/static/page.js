@@ -206,7 +206,10 @@ function show(picture) {
 
 async function look() {
   try {
-    const answer = await fetch("api/cluster", { cache: "no-store", signal: AbortSignal.timeout(5000) });
+    // A browser keeps the fragment out of requests and logs.
+    const token = new URLSearchParams(location.hash.slice(1)).get("token");
+    const headers = token ? { Authorization: `Bearer ${token}` } : {};
+    const answer = await fetch("api/cluster", { headers, cache: "no-store", signal: AbortSignal.timeout(5000) });
     if (!answer.ok) throw new Error(`it answers ${answer.status}`);
     show(await answer.json());
   } catch (e) {
