@@ -22,6 +22,7 @@ type statusCmd struct {
 	Watch    bool          `help:"Refresh until Ctrl-C: in place in a terminal, else one line each time (with --json: one object)."`
 	Interval time.Duration `default:"1s" placeholder:"TIME" help:"How often, with --watch (${default})."`
 	Timeout  time.Duration `default:"2s" help:"How long to wait for a replica's answer."`
+	Token    bool          `help:"Only print the token with which Prometheus or a browser on another host sees names at the status addresses."`
 }
 
 func (statusCmd) Help() string {
@@ -30,6 +31,9 @@ Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is una
 }
 
 func (c statusCmd) Run(p *process) error {
+	if c.Token {
+		return c.printToken(p)
+	}
 	observer, err := doctor.Observe(c.Config)
 	if err != nil {
 		return err

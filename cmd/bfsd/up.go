@@ -23,7 +23,7 @@ import (
 type upCmd struct {
 	Dir        string `default:"bfsd-data" placeholder:"DIR" nonempty:"" help:"The cluster's directory (${default}); created if missing."`
 	NFS        string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" help:"The gateway serves NFS and MOUNT here (${default}); the replicas listen on HOST too."`
-	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: port 12080 on the HOST of --nfs, or the next free port)."`
+	Status     string `placeholder:"HOST:PORT" help:"The gateway serves the status page and its metrics here (default: port 12080 on loopback, or the next free port)."`
 	Replicas   int    `placeholder:"N" help:"How many replicas a new cluster gets: 3f+1 to tolerate f faulty ones (4)."`
 	Durability string `placeholder:"memory|os|disk" help:"What an acknowledged write survives: memory (f replicas' loss), os (kill -9 of all), disk (a power cut of all; the default of a new cluster)."`
 	TakeOver   bool   `help:"The directory is a copy that replaces its original: serve the original's mounts."`

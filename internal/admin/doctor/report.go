@@ -78,7 +78,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 	var wg sync.WaitGroup
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
-			said := ask(ctx, dial, r.Status, timeout, now)
+			said := ask(ctx, dial, statuspage.Token(cluster), r.Status, timeout, now)
 			if err := identify(ctx, dial, &said, cluster, i, timeout); err != nil {
 				said = Replica{Error: terminal.ErrorText(err), failure: foreign}
 			}
@@ -103,7 +103,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 
 // ask queries a replica's status address. The timeout starts after the look-up of its name. Text in
 // the answer, which may be a faulty replica's, is made safe for a terminal.
-func ask(ctx context.Context, dial transport.Dial, addr string, timeout time.Duration, now func() time.Time) Replica {
+func ask(ctx context.Context, dial transport.Dial, token, addr string, timeout time.Duration, now func() time.Time) Replica {
 	if dial == nil {
 		resolve.Await(ctx, addr)
 	}
@@ -112,7 +112,7 @@ func ask(ctx context.Context, dial transport.Dial, addr string, timeout time.Dur
 	var accepted atomic.Bool // an old connection proves nothing: its machine may be off
 	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { accepted.Store(!c.Reused) }}
 	asked, began := now(), time.Now()
-	status, err := statuspage.Status(httptrace.WithClientTrace(ctx, trace), dial, addr)
+	status, err := statuspage.NamedStatus(httptrace.WithClientTrace(ctx, trace), dial, token, addr)
 	if err != nil {
 		return Replica{Error: terminal.Printable(terminal.NetworkReason(err)), failure: classify(err, accepted.Load())}
 	}

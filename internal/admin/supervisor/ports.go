@@ -94,6 +94,9 @@ func addressesUsable(ctx context.Context, cluster *config.Cluster, host string) 
 // gateway does, the gateway reports that.
 func (c *Cluster) statusAddress(ctx context.Context, host string) (string, error) {
 	if c.Status == "" {
+		if !listen.IsLoopback(host) { // sharing the files is no reason to show the cluster
+			host = "127.0.0.1"
+		}
 		port, err := nextFreePort(ctx, host, statusPort)
 		return net.JoinHostPort(host, strconv.Itoa(port)), err
 	}

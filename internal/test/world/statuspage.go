@@ -9,10 +9,12 @@ import (
 	"net/http"
 	"strings"
 
+	"bfsd/internal/server/statuspage"
 	"bfsd/replica/observe"
 )
 
-// Get asks the member's status page from the desk. Without an answer, it returns 0 and the error.
+// Get asks the member's status page from the desk, with the token. Without an answer, it
+// returns 0 and the error.
 func (m *Member) Get(path string) (code int, text string) {
 	web := &http.Transport{
 		DisableKeepAlives: true,
@@ -20,6 +22,7 @@ func (m *Member) Get(path string) (code int, text string) {
 	}
 	request, err := http.NewRequestWithContext(m.w.Context(), http.MethodGet, "http://"+m.StatusPage+path, nil)
 	m.w.Must(err)
+	request.Header.Set("Authorization", "Bearer "+statuspage.Token(m.w.Cluster))
 	answer, err := web.RoundTrip(request)
 	if err != nil {
 		return 0, err.Error()
