@@ -47,7 +47,7 @@ func TestCompletionFollowsTheLine(t *testing.T) {
 		"help sna":                        "snapshot",
 		"help snapshot res":               "restore",
 		"help status ":                    "",
-		"gateway --n":                     "--nfs --netns --nfs4-acl",
+		"gateway --n":                     "--nfs --netns --nfs4-acl --no-reserved-ports",
 		"gateway ru":                      "run",
 		"gateway --netns x ru":            "",
 		"gateway --netns list --rpcbind ": "off serve register",

@@ -30,7 +30,7 @@ func TestFirstCommandsAreAnswered(t *testing.T) {
 		"start":                      "bfsd up runs a whole cluster",
 		"help start":                 "bfsd up runs a whole cluster",
 		"stop":                       "Ctrl-C stops bfsd up",
-		"mount 127.0.0.1:/ /mnt":     "mount -t nfs 127.0.0.1:/ /mnt",
+		"mount 127.0.0.1:/ /mnt":     "mount -t nfs -o nosuid,nodev 127.0.0.1:/ /mnt",
 		"up --nfs":                   "--nfs needs a value: --nfs HOST:PORT\n",
 		"gateway --nfs --key key":    "--nfs needs a value\n",
 		"resize --max-bytes":         "--max-bytes needs a value: --max-bytes SIZE\n",

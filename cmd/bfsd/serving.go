@@ -58,7 +58,8 @@ func newRegistry() *prometheus.Registry {
 }
 
 // mountCommand is the command that mounts the server at addr. standard: it also serves the standard
-// port there. Clients with rpcbind find its ports, and its locks, without options.
+// port there. Clients with rpcbind find its ports, and its locks, without options. Without
+// nosuid and nodev, root on one client host could make a user root on all others.
 func (f frontendFlags) mountCommand(addr string, standard bool) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -75,11 +76,11 @@ func (f frontendFlags) mountCommand(addr string, standard bool) string {
 	case f.TLS == certs.Required:
 		return tlsMountCommand(strings.Trim(host, "[]"), port, "/")
 	case f.Rpcbind != server.RpcbindOff:
-		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard %s:/ /mnt", proto, host)
+		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard,nosuid,nodev %s:/ /mnt", proto, host)
 	case f.Frontend == server.FrontendLibrary:
-		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard,nolock,port=%s,mountport=%s,mountproto=%s,mountvers=3 %s:/ /mnt", proto, port, port, proto, host)
+		return fmt.Sprintf("mount -t nfs -o vers=3,proto=%s,hard,nolock,port=%s,mountport=%s,mountproto=%s,mountvers=3,nosuid,nodev %s:/ /mnt", proto, port, port, proto, host)
 	case standard, port == server.StandardPort:
-		return fmt.Sprintf("mount -t nfs %s:/ /mnt", host)
+		return fmt.Sprintf("mount -t nfs -o nosuid,nodev %s:/ /mnt", host)
 	}
-	return fmt.Sprintf("mount -t nfs -o port=%s %s:/ /mnt", port, host)
+	return fmt.Sprintf("mount -t nfs -o port=%s,nosuid,nodev %s:/ /mnt", port, host)
 }

@@ -2,10 +2,13 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/internal/cluster/certs"
+	"bfsd/internal/server"
 	"bfsd/internal/test/kit"
 )
 
@@ -33,6 +36,21 @@ func TestReservedPortsAreRequiredUnlessLifted(t *testing.T) {
 		kit.Must(t, err)
 		if got := flags.frontend().Callers.AnyPort; got != c.anyPort {
 			t.Errorf("%+v: any port is accepted: %t", c, got)
+		}
+	}
+}
+
+func TestEveryPrintedMountHasNosuidAndNodev(t *testing.T) {
+	for _, flags := range []frontendFlags{
+		{Rpcbind: server.RpcbindOff},
+		{Rpcbind: server.RpcbindOff, Frontend: server.FrontendLibrary},
+		{Rpcbind: "serve"},
+		{TLS: certs.Required},
+	} {
+		for _, standard := range []bool{false, true} {
+			if command := flags.mountCommand("192.0.2.1:12049", standard); !strings.Contains(command, "nosuid,nodev ") {
+				t.Errorf("%+v prints %s", flags, command)
+			}
 		}
 	}
 }

@@ -24,8 +24,8 @@ gateway:
   # The nodes that mount, by their label kubernetes.io/hostname, each with the id of its own
   # [[client]] in cluster.toml. For example: {node-1: 100, node-2: 101}
   nodes: {}
-  # Those of them that also serve other machines, with the Secret bfsd-gateway-ID-tls. Close each
-  # in the export policy first: docs/tls.md
+  # Those of them that also listen for other machines, with the Secret bfsd-gateway-ID-tls. They
+  # serve only the hosts that the export policy admits: docs/kubernetes.md
   tlsNodes: []
   kind: DaemonSet # one for each node. Or Deployment, whose pod every drain evicts
   imageTag: "" # holds the gateways back while the replicas are upgraded; default: image.tag

@@ -17,7 +17,7 @@ import (
 // host.sh and install below $ROOT.
 var hostCommands = map[string]string{
 	"ssh": `[ "$1" != -G ] || exec printf '\ncontrolpath own\n'
-move="s#/(etc|root|proc|mnt|var/lib|usr/local|usr/lib|usr/bin/bfsd)\b#$ROOT&#g"
+move="s#/(etc|root|proc|mnt/bfsd|var/lib|usr/local|usr/lib|usr/bin/bfsd)\b#$ROOT&#g"
 for line; do :; done
 line=$(printf %s "$line" | sed -E "$move")
 case $line in

@@ -6,12 +6,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/prereq"
 	"bfsd/replica/config"
 )
 
@@ -43,9 +43,8 @@ func TestOnlyOtherHostsAtNFSPortsAreClients(t *testing.T) {
 }
 
 func TestTheScriptTellsTheConnectionsOfAProcess(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("the script is for Linux")
-	}
+	_, err := os.Stat("/proc/net/tcp")
+	prereq.Kernel(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	kit.Must(t, err)
 	defer l.Close()

@@ -113,8 +113,8 @@ func TestInstallKeepsANewerClusterFile(t *testing.T) {
 	}
 }
 
-// An upgrade leaves a machine's mount as it is: that of an earlier release, or one that the administrator has changed.
-func TestInstallLeavesAnExistingMountUnit(t *testing.T) {
+// An upgrade leaves a mount unit that the administrator has changed.
+func TestInstallLeavesAnEditedMountUnit(t *testing.T) {
 	tier.Long(t)
 	c := newComputer(t)
 	unit := c.path("etc/systemd/system/mnt-bfsd.mount")
@@ -406,16 +406,11 @@ test "$(command -v bfsd)" = "$program" && cat "$program"`, nil)
 	c.copy(filepath.Join(c.cluster, "cluster.toml"))
 	c.installs(true, "replica 0")
 	runs(released, "after another change with install, beside which the old program lies,")
-	// A machine that mounts with the unit of an earlier package keeps that unit.
-	out := c.sh("a.example", `cd /etc/systemd/system && rm mnt-bfsd.mount
-sed -i 's/^Options=.*/Options=vers=3,tcp,nofail/' /usr/lib/systemd/system/mnt-bfsd.mount
-dpkg --install /root/bfsd/bfsd_*.deb >/dev/null
-test ! -e mnt-bfsd.mount
-sed -i 's/^Options=.*/Options=vers=3,tcp,nofail/' /usr/lib/systemd/system/mnt-bfsd.mount
-mkdir -p remote-fs.target.wants && ln -s /usr/lib/systemd/system/mnt-bfsd.mount remote-fs.target.wants
-dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && grep -h ^Options= mnt-bfsd.mount /usr/lib/systemd/system/mnt-bfsd.mount`)
-	if !strings.HasPrefix(out, "Options=vers=3,tcp,nofail\nOptions=vers=4,") {
-		t.Errorf("after the package's upgrade the old and the new mount unit have:\n%s", out)
+	// The package replaces the mount unit that an earlier release has installed.
+	kit.Write(t, c.path("etc/systemd/system/mnt-bfsd.mount"), kit.Read(t, "testdata/nfs3.mount"), 0o644)
+	out := c.sh("a.example", "dpkg --install /root/bfsd/bfsd_*.deb >/dev/null && grep ^Options= /etc/systemd/system/mnt-bfsd.mount")
+	if !strings.HasPrefix(out, "Options=vers=4,") || !strings.Contains(out, ",nosuid,nodev") {
+		t.Errorf("after the package's upgrade the mount unit has %s", out)
 	}
 	// The services stay when the package goes.
 	c.sh("a.example", "dpkg --remove bfsd && test ! -L /usr/local/bin/bfsd && test ! -e /usr/bin/bfsd")

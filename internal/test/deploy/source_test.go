@@ -51,7 +51,7 @@ func TestFirstCommandsOfTheReadme(t *testing.T) {
 	if mount := strings.TrimSpace(commands[1][1]); !strings.Contains(said.String(), mount+"\n") {
 		t.Errorf("it does not print the README's %s:\n%s", mount, &said)
 	}
-	address := regexp.MustCompile(`^mount -t nfs (127\.0\.0\.1):/ `).FindStringSubmatch(commands[1][1])
+	address := regexp.MustCompile(`^mount -t nfs -o nosuid,nodev (127\.0\.0\.1):/ `).FindStringSubmatch(commands[1][1])
 	if address == nil {
 		t.Fatalf("the README's mount command is %s", commands[1][1])
 	}

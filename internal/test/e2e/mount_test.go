@@ -13,14 +13,14 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// The printed command needs no options, and the client chooses version 4.2 by itself.
+// The printed command names neither port nor version, and the client chooses version 4.2 by itself.
 func TestAMountNeedsNoOptions(t *testing.T) {
 	tier.Check(t)
 	takeTurn(t)
 	s := harness.NewSite(t)
 	srv := s.Start("plain", "--nfs", net.JoinHostPort(s.Host(), "12049"))
 	command := regexp.MustCompile(`mount -t nfs .* /mnt\n`).FindString(srv.Output.String())
-	if command != "mount -t nfs "+s.Host()+":/ /mnt\n" {
+	if command != "mount -t nfs -o nosuid,nodev "+s.Host()+":/ /mnt\n" {
 		t.Fatalf("it prints %q", command)
 	}
 	out := harness.RunScript(t, s.Guest(), "mkdir /mnt/plain\n"+strings.Replace(command, "/mnt", "/mnt/plain", 1)+`

@@ -12,4 +12,4 @@ until grep -qx ready /mnt/gateway.log; do
   sleep 0.1
 done
 mkdir /mnt/gateway
-mount -t nfs -o vers=3,proto=tcp,hard 10.111.0.2:/ /mnt/gateway
+mount -t nfs -o vers=3,proto=tcp,hard,nosuid,nodev 10.111.0.2:/ /mnt/gateway
