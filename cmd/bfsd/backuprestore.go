@@ -27,6 +27,7 @@ type backupRestoreCmd struct {
 	Operators      []string      `default:"operator" placeholder:"NAME" help:"As for bfsd init (${default})."`
 	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"NFS clients on these networks keep what the backup's export policy gives them (default: only each front end's own host does)."`
 	Machines       []string      `nonempty:"" placeholder:"NAME" help:"So do these client hosts of bfsd machine add (default: none)."`
+	Squash         string        `enum:"none,root,all," default:"" placeholder:"none|root|all" help:"Which users of --nfs-clients become nobody (default: as in the backup, or else root)."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
@@ -61,7 +62,7 @@ func (c importCmd) Run(p *process) error {
 func (c backupRestoreCmd) Run(p *process) error {
 	flags := clusterFlags{
 		Dir: c.Dir, Hosts: c.Hosts, Port: c.Port, Listen: c.Listen, Gateways: c.Gateways, Backups: c.Backups, Operators: c.Operators,
-		NFSClients: c.NFSClients, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Seal: c.Seal,
+		NFSClients: c.NFSClients, Squash: c.Squash, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Seal: c.Seal,
 	}
 	if err := flags.checkRestore(uint64(c.MaxBytes), c.MaxFiles); err != nil {
 		return err

@@ -20,7 +20,7 @@ type deployCmd struct {
 	User          string        `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
 	Skip          []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
 	Program       []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
-	Yes           bool          `help:"Do not ask before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
+	Yes           bool          `help:"Do not ask before an upgrade that may lock hosts out, before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
 	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore       bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
 	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
@@ -28,10 +28,11 @@ type deployCmd struct {
 	Force         bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
 	Overwrite     bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
 	Timeout       time.Duration `default:"5m" help:"How long a member that starts or catches up may make no progress, and this machine's files may take to respond (${default})."`
+	keyFlags
 }
 
 func (deployCmd) Help() string {
-	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. Repeat an interrupted command. See docs/deploy.md.
+	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. Repeat an interrupted command. An upgrade first lists whom the new defaults would lock out, and runs bfsd export-policy upgrade if that is nobody; both need an operator's key. See docs/deploy.md.
 
   bfsd deploy                      # the replicas
   bfsd deploy desk=desk.example    # a gateway, mounted at /mnt/bfsd
@@ -59,14 +60,15 @@ func (c deployCmd) Run(p *process) error {
 		DryRun: c.DryRun, Pause: c.Pause, Restore: c.Restore, Yes: c.Yes, Timeout: c.Timeout,
 		ReplaceConfig: c.ReplaceConfig,
 		Out:           p.stdout, Confirm: func(effect string) error { return c.confirm(p, effect) },
-		Caution: func(risk string) error { return c.caution(p, risk) },
+		Caution:  func(risk string) error { return c.caution(p, risk) },
+		Lockouts: func(report doctor.Report) []doctor.Finding { return c.lockouts(p, report) },
 	})
 	if err != nil || c.DryRun {
 		return err
 	}
 	var findings []doctor.Finding
 	err = rollout.AccessFiles(p.ctx, "the cluster directory", c.Timeout+examineTime, func() (err error) {
-		findings, err = doctor.Examine(p.ctx, doctor.Options{Config: c.Config, Timeout: 2 * time.Second, ExcuseReplaced: !whole})
+		findings, err = c.examine(p, whole)
 		return err
 	})
 	if err != nil {
@@ -79,6 +81,38 @@ func (c deployCmd) Run(p *process) error {
 		return nil
 	}
 	return failedChecks(findings)
+}
+
+func (c deployCmd) operator() operatorFlags {
+	return operatorFlags{Config: c.Config, Timeout: examineTime, keyFlags: c.keyFlags}
+}
+
+// lockouts is rollout.Options.Lockouts.
+func (c deployCmd) lockouts(p *process, report doctor.Report) []doctor.Finding {
+	found := make(chan []doctor.Finding, 1) // a hung disk leaves its sender behind
+	err := rollout.AccessFiles(p.ctx, "the cluster directory", c.Timeout+examineTime, func() error {
+		found <- c.operator().upgradeFindings(p, report)
+		return nil
+	})
+	if err != nil {
+		return unknownLockouts(err)
+	}
+	return <-found
+}
+
+// examine runs doctor. If the feature level waits for a decision that locks nobody out, it makes that first.
+func (c deployCmd) examine(p *process, whole bool) ([]doctor.Finding, error) {
+	options := doctor.Options{Config: c.Config, Timeout: 2 * time.Second, ExcuseReplaced: !whole}
+	observer, err := doctor.Observe(c.Config)
+	if err != nil {
+		return nil, err
+	}
+	_, report := observer.Survey(p.ctx, options.Timeout)
+	if report.Held() {
+		c.operator().upgradeIfHarmless(p, report)
+		options.Lockouts = func(now doctor.Report) []doctor.Finding { return c.operator().upgradeFindings(p, now) }
+	}
+	return doctor.Examine(p.ctx, options)
 }
 
 // confirm does not take a script's silence for consent, because these steps cannot be undone.

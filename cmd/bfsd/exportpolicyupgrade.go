@@ -139,10 +139,7 @@ func (c operatorFlags) upgradeFindings(p *process, report doctor.Report) (found 
 		u, err = o.PlanUpgrade(report, nil)
 	}
 	if err != nil {
-		return []doctor.Finding{{
-			Severity: doctor.Warning, About: "upgrade", What: "whom the new defaults would lock out is unknown: " + terminal.ErrorText(err),
-			Advice: "Run doctor beside an operator's key before you upgrade.",
-		}}
+		return unknownLockouts(err)
 	}
 	for _, l := range u.Lockouts {
 		found = append(found, doctor.Finding{Severity: doctor.Warning, About: "front end " + terminal.Quote(l.FrontEnd), What: "the new defaults " + lockoutText(&l)})
@@ -157,4 +154,29 @@ func (c operatorFlags) upgradeFindings(p *process, report doctor.Report) (found 
 		}
 	}
 	return found
+}
+
+func unknownLockouts(err error) []doctor.Finding {
+	return []doctor.Finding{{
+		Severity: doctor.Warning, About: "upgrade", What: "whom the new defaults would lock out is unknown: " + terminal.ErrorText(err),
+		Advice: "To find out, run bfsd doctor in the directory with an operator's key, and add --passphrase-file FILE if that is encrypted.",
+	}}
+}
+
+// upgradeIfHarmless signs the decision if it locks nobody out. It only reports a failure: the level
+// then stays held, of which doctor tells.
+func (c operatorFlags) upgradeIfHarmless(p *process, report doctor.Report) {
+	o, err := c.open(p)
+	var u *operator.Upgrade
+	if err == nil {
+		defer o.Close()
+		u, err = o.PlanUpgrade(report, nil)
+	}
+	if err == nil && u.Needed && len(u.Lockouts) == 0 {
+		fmt.Fprintln(p.stdout, "\nThe new defaults lock nobody out, so entries without machines now serve each front end's own host.")
+		err = signUpgrade(p, o, u)
+	}
+	if err != nil {
+		p.tell("upgrading the export policy: " + terminal.ErrorText(err))
+	}
 }

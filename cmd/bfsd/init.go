@@ -35,7 +35,8 @@ type clusterFlags struct {
 	Gateways       []string      `default:"gateway" placeholder:"NAME" help:"Make a gateway key for each of these names (${default})."`
 	Backups        []string      `default:"backup" placeholder:"NAME" help:"Make a backup key, which can read everything, for each of these names (${default})."`
 	Operators      []string      `default:"operator" placeholder:"NAME" help:"Make a key for operators, who change exports, settings and keys, for each of these names (${default})."`
-	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas directly, such as 10.0.0.0/8 (default: none, unless the replicas are on loopback; bfsd export-policy changes it)."`
+	NFSClients     []string      `name:"nfs-clients" placeholder:"NETWORK" help:"Let NFS clients on these networks mount the replicas directly, such as 10.0.0.0/8 (default: none; bfsd export-policy changes it)."`
+	Squash         string        `enum:"none,root,all," default:"" placeholder:"none|root|all" help:"Which users of --nfs-clients become nobody (default: root)."`
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"What an acknowledged write survives: memory, os (kill -9 of all), disk (a power cut of all; the default)."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"Restart every replica once per period, in turn: see recovery in cluster.toml (default: never)."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt all key files with the passphrase in this file's first line; replicas and gateways need it to start."`

@@ -63,10 +63,13 @@ func UpgradeCommand(file string, flags ...string) string {
 	return terminal.OwnName() + " export-policy upgrade " + terminal.QuoteAll(append([]string{"--config", file}, flags...)...)
 }
 
+// AnyPort is the code of a PortFinding.
+const AnyPort = "any-port"
+
 // PortFinding announces that a front end will require reserved ports.
 func PortFinding(frontEnd string) Finding {
 	return Finding{
-		Severity: Warning, About: "front end " + terminal.Quote(frontEnd),
+		Severity: Warning, Code: AnyPort, About: "front end " + terminal.Quote(frontEnd),
 		What: "with the new release, it refuses other hosts that call from ports above 1023, and their mounts lose what they have not written. " +
 			"Linux mounts do so only with noresvport, or behind address translation",
 		Advice: "If it has such clients, run there before its restart: systemctl edit " + unitOf(frontEnd) + ", and add Environment=BFSD_RESERVED_PORTS=0 below [Service]. " +

@@ -45,6 +45,8 @@ type Options struct {
 	Out     io.Writer
 	Confirm func(effect string) error // before a step that cannot be undone
 	Caution func(risk string) error   // like Confirm, but a script is only warned
+
+	Lockouts func(doctor.Report) []doctor.Finding // as in doctor.Options
 }
 
 // deployment is the state of one run. It reaches disks and machines only through world.
@@ -149,8 +151,8 @@ func (d *deployment) checkAndApply(ctx context.Context) error {
 	}
 	d.notes.Last = digest(d.text)
 	d.printPlan()
-	if d.DryRun {
-		return nil
+	if err := d.announceLockouts(ctx); err != nil || d.DryRun {
+		return err
 	}
 	d.saveNotes(ctx)
 	if d.dirFailure != nil && d.outage() == "" { // a full disk must not prolong an outage
