@@ -105,7 +105,7 @@ func TestChangesInFlightSurviveLoweringTheSlots(t *testing.T) {
 		var calls sync.WaitGroup
 		for i := range 64 {
 			calls.Go(func() {
-				res, _, err := f.Invoke(ctx, &fsop.Op{XID: uint32(1 + i), Machine: "192.0.2.1", Args: &fsop.Mkdir{Dir: root, Name: fmt.Sprint(i)}})
+				res, _, err := f.Invoke(ctx, &fsop.Op{XID: uint32(1 + i), Machine: "127.0.0.1", Args: &fsop.Mkdir{Dir: root, Name: fmt.Sprint(i)}})
 				if err != nil || res.Code() != fsop.OK {
 					t.Errorf("mkdir %d: %v, %v", i, res, err)
 				}

@@ -27,7 +27,7 @@ func replaceKey(t *testing.T, o *operator.Operator, name string) {
 // edited file at fewer replicas neither splits the group nor reverts a command.
 func TestSettingsBelongToTheState(t *testing.T) {
 	tier.Slow(t)
-	simulate(t, func(t *testing.T, s *site) {
+	simulateGroup(t, 4, madeByRelease011, func(t *testing.T, s *site) {
 		s.start(s.Cluster, 0, 1, 2, 3)
 		op1 := s.operator("op1")
 		replaceKey(t, op1, "desk")

@@ -63,7 +63,7 @@ func (b *markingBackend) askLevel(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case r.Code() == fsop.OK:
+	case r.Code() == fsop.OK, r.Code() == fsop.EPERM: // it is for operators; earlier levels answer EBADOP
 		b.inForce.Store(true)
 	default:
 		b.tooLow.Store(new(time.Now()))

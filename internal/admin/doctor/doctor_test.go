@@ -19,6 +19,7 @@ import (
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/tier"
@@ -59,7 +60,7 @@ func newPatient(t *testing.T) *patient {
 		p.statuses = append(p.statuses, observe.Status{ID: uint32(i), Committed: 1000, Executed: 1000, Active: true, Peers: 3, Version: "v1", ClockMs: 0})
 		addrs[i] = config.Addresses{Peer: l.Addr().String(), NFS: net.JoinHostPort(loopback.Host(), strconv.Itoa(free+i)), Status: page.Listener.Addr().String()}
 	}
-	cluster, ids, err := config.Generate(config.Options{Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
+	cluster, ids, err := config.Generate(config.Options{Rules: uint32(fsop.RulesNewest), Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
 	kit.Must(t, err)
 	for i := range p.statuses {
 		p.statuses[i].Cluster = cluster.ID.String()

@@ -1,6 +1,7 @@
 package exports
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"testing"
@@ -169,8 +170,8 @@ func TestADecisionKeepsWhomItNamesAndGivesNobodyMore(t *testing.T) {
 			d.Keep[f] = subset(t, someNetworks, 1, "kept networks")
 		}
 		after, err := Decide(before, d)
-		if err != nil {
-			t.Skip(err)
+		if errors.Is(err, errNoDecision) { // the operator is told, and nothing changes
+			return
 		}
 		if _, err := fsop.CheckPolicy(&fsop.Policy{Exports: after}); err != nil || Undecided(after) {
 			t.Fatalf("%+v is invalid or undecided: %v", after, err)

@@ -28,7 +28,7 @@ func Omitted(before, after []fsstate.Export, written []config.Export) *Omission 
 		limits, excludes := false, false
 		for _, c := range all {
 			had, has := old.first(c.before&oldHere), now.first(c.after&nowHere)
-			// Who names machines may not think of the own hosts.
+			// An operator who names machines may not think of the own hosts.
 			overlooked := len(w.Machines) > 0 && c.machine.IsLoopback()
 			limits = limits || (has == e && !givesNoMore(had, e))
 			excludes = excludes || (isNew && has == nil && had != nil && !overlooked)

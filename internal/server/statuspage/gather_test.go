@@ -7,6 +7,7 @@ import (
 
 	"bfsd/internal/base/resolve/resolvetest"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
 )
 
 func TestALookUpTakesNoTimeFromAReplicasAnswer(t *testing.T) {
@@ -16,7 +17,7 @@ func TestALookUpTakesNoTimeFromAReplicasAnswer(t *testing.T) {
 		_, _ = w.Write([]byte(`{"status": {"view": 7}}`)) // the caller notices a failure
 	}))
 	defer replica.Close()
-	report, err := newGatherer(Config{}).fetch(t.Context(), 0, resolvetest.Named(replica.Listener.Addr().String()))
+	report, err := newGatherer(Config{Cluster: new(config.Cluster)}).fetch(t.Context(), 0, resolvetest.Named(replica.Listener.Addr().String()))
 	if err != nil || report.Status.View != 7 {
 		t.Errorf("got view %d and %v, want view 7", report.Status.View, err)
 	}

@@ -90,7 +90,11 @@ func (p *Process) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	n.ports++
-	here := net.TCPAddrFromAddrPort(netip.AddrPortFrom(m.IP, n.ports))
+	from := m.IP
+	if other == m { // as Linux chooses
+		from = to.Addr()
+	}
+	here := net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, n.ports))
 	a := &conn{machine: m, owner: p, local: here, remote: l.Addr(), began: time.Now()}
 	b := &conn{machine: other, owner: l.owner, local: a.remote, remote: here, began: a.began}
 	a.peer, b.peer = b, a

@@ -1,0 +1,53 @@
+package fsstate
+
+import (
+	"testing"
+
+	"bfsd/internal/core/fsop"
+)
+
+func TestAMarkedAddressCountsAsTheOwnHostFromItsLevelOn(t *testing.T) {
+	const own, other = "10.0.0.1", "10.0.0.2"
+	for _, tc := range []struct {
+		level   Rules
+		machine string
+		want    Status
+	}{
+		{fsop.RulesClosed, "127.0.0.1", OK},
+		{fsop.RulesClosed, fsop.MarkOwnHost(own), OK},
+		{fsop.RulesClosed, own, EACCES},
+		{fsop.RulesClosed, other, EACCES},
+		{fsop.RulesClosed - 1, fsop.MarkOwnHost(own), EACCES}, // as release 0.11 answers
+	} {
+		w := newWorld(t, Config{Rules: tc.level, Exports: []Export{{Path: "/", Machines: fsop.OwnHost()}}})
+		if got := w.as(FirstGateway, tc.machine, superuser, &Resolve{Path: "/"}).Code(); got != tc.want {
+			t.Errorf("level %d, from %s: status %d, want %d", tc.level, tc.machine, got, tc.want)
+		}
+	}
+}
+
+// A lock from before an upgrade belongs to the address without the mark.
+func TestTheMarkIsNoPartOfAHostsName(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	f := w.create(superuser, w.root(), "f", 0o666)
+	lock := &Lock{Object: f, Owner: LockOwner{Client: LockClient{Name: "desk"}, SVID: 1}, Range: LockRange{Length: 1}, Exclusive: true}
+	for _, machine := range []string{"10.0.0.1", fsop.MarkOwnHost("10.0.0.1")} {
+		if r := w.as(FirstGateway, machine, superuser, lock).(*LockResult); r.Status != OK {
+			t.Errorf("from %s, the holder is refused its own lock: %+v", machine, r)
+		}
+	}
+	if r := w.as(FirstGateway, "10.0.0.2", superuser, lock); r.Code() == OK {
+		t.Error("another host gets the lock, too")
+	}
+}
+
+// Such a command comes from the program of an earlier release.
+func TestACommandWithoutMachinesOpensNothing(t *testing.T) {
+	for level, want := range map[Rules]Status{fsop.RulesClosed - 1: OK, fsop.RulesClosed: EACCES} {
+		w := newSnapshotWorld(t, Config{Rules: level})
+		w.setExports([]Export{{Path: "/"}})
+		if got := w.as(FirstGateway, "10.0.0.2", superuser, &Resolve{Path: "/"}).Code(); got != want {
+			t.Errorf("level %d: another host gets status %d, want %d", level, got, want)
+		}
+	}
+}
