@@ -24,8 +24,8 @@ type Allowance struct {
 	Squash    string // as for exports.Squashed
 }
 
-// Allow lets hosts use a directory through front ends. Without flags, they get no more than a front
-// end's own host has. It returns their rights at each front end, and the new policy's version.
+// Allow lets hosts use a directory through front ends. They are squashed no less than a front
+// end's own host, unless a flag says so, and other hosts only read where that does. It returns their rights at each front end, and the new policy's version.
 func (o *Operator) Allow(a Allowance) (given []config.Export, version uint64, err error) {
 	ids, err := o.frontEndIDs(a.FrontEnds)
 	if err != nil {
@@ -49,12 +49,9 @@ func (o *Operator) Allow(a Allowance) (given []config.Export, version uint64, er
 	next := policy.Exports
 	var wanted []fsstate.Export
 	for _, id := range ids {
-		e := fsstate.Export{}
-		if len(networks) > 0 {
-			e = *cmp.Or(exports.OwnRights(policy.Exports, id, a.Dir), &e)
-		}
-		e = exports.Squashed(e, a.Squash)
-		e.Path, e.ReadOnly = a.Dir, e.ReadOnly || a.ReadOnly
+		own := cmp.Or(exports.OwnRights(policy.Exports, id, a.Dir), new(fsstate.Export))
+		e := exports.Squashed(*own, a.Squash)
+		e.Path, e.ReadOnly = a.Dir, a.ReadOnly || (own.ReadOnly && len(networks) > 0)
 		e.FrontEnds, e.Machines = []fsstate.FrontEnd{id}, networks
 		if len(networks) == 0 {
 			e.Machines = fsop.OwnHost()
