@@ -53,6 +53,8 @@ type model struct {
 	clients observe.ClientStatus
 	level   uint32
 
+	gatewayNFS string // where the desk serves
+
 	run      *deployment
 	kill     context.CancelFunc
 	killed   func() error
@@ -73,7 +75,7 @@ type model struct {
 
 // newModel needs a bubble of synctest, because runs wait.
 func newModel(t *testing.T, n int) *model {
-	w := &model{t: t, hosts: map[string]*modelHost{"desk": {}, "backup": {}}, level: 6, oldKeys: map[*modelKey]*modelHost{}}
+	w := &model{t: t, hosts: map[string]*modelHost{"desk": {}, "backup": {}}, level: 6, gatewayNFS: "127.0.0.1:12049", oldKeys: map[*modelKey]*modelHost{}}
 	w.programs = []*program{modelProgram(7, 0)}
 	for id := range n {
 		w.replicas = append(w.replicas, new(modelHost))
@@ -304,16 +306,21 @@ func (w *model) execute() {
 			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return id == uint32(c.ID) })
 		}
 	}
-	if w.count(func(p *modelFiles) bool { return p.supported() == 7 }) == file.N() {
+	if w.count(func(p *modelFiles) bool { return p.supported() >= 7 }) == file.N() {
 		w.level = max(w.level, 7)
 	}
 }
 
+// supported knows the levels 6, 7 and 11. The last never comes into force, as if it awaited a decision.
 func (p *modelFiles) supported() uint32 {
-	if p.program.release.before(release{0, 8}) {
+	r := p.program.release
+	switch {
+	case r.before(release{0, 8}):
 		return 6
+	case r == nil || r.before(release{0, 12}):
+		return 7
 	}
-	return 7
+	return 11
 }
 
 func (w *model) survey() doctor.Report {
@@ -323,10 +330,14 @@ func (w *model) survey() doctor.Report {
 	ours := func(h *modelHost) bool { return !interrupted && h.answers() && h.process.file.ID == w.dir.file.ID }
 	common := observe.Status{Active: true, Committed: 1, Clients: &w.clients}
 	if ours(w.hosts["desk"]) {
-		common.Gateways = []observe.Gateway{{ID: 100}}
+		common.Gateways = []observe.Gateway{{ID: 100, NFS: w.gatewayNFS}}
+		r := w.hosts["desk"].process.program.release
+		if r != nil {
+			common.Releases = []observe.ClientRelease{{Release: r.String(), Clients: []uint32{100}}}
+		}
 	}
 	if ours(w.hosts["backup"]) {
-		common.Releases = []observe.ClientRelease{{Clients: []uint32{101}}}
+		common.Releases = append(common.Releases, observe.ClientRelease{Clients: []uint32{101}})
 	}
 	answers := make([]doctor.Replica, len(w.replicas))
 	for id, h := range w.replicas {
