@@ -56,7 +56,7 @@ func (d *deployment) announceLockouts(ctx context.Context) error {
 // getsClosedDefaults reports whether a running front end restarts with another program, which may
 // be the first with fsop.RulesClosed. The release of a program for another processor is unknown.
 func (m *member) getsClosedDefaults() bool {
-	earlier := m.program != nil && m.program.release != nil && m.program.release.before(firstWithLevel[uint32(fsop.RulesClosed)])
+	earlier := m.release.before(firstWithLevel[uint32(fsop.RulesClosed)])
 	return m.role != roleMirror && m.runs() && m.awaits(install) && m.changesProgram() && !earlier
 }
 
