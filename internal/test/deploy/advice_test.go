@@ -30,6 +30,7 @@ func TestAdviceDoesNoHarm(t *testing.T) {
 		{"snapshots", snapshotAdvice},
 		{"a restore has no space", fullRestore},
 		{"backups and mirrors", backupAdvice},
+		{"another host is to mount", admissionAdvice},
 		{"exports and quotas", limitAdvice},
 		{"the keys of clients", keyAdvice},
 		{"TLS", tlsAdvice},
@@ -235,13 +236,57 @@ func backupAdvice(o *obedient) {
 	stop()
 }
 
+// setOnly replaces the export policy by one entry for /. Its arguments are the entry's other lines.
+const setOnly = `only() {
+  (bfsd export-policy show | grep ^version; printf '%s\n' '[[export]]' 'path = "/"' "$@") >only.toml
+  bfsd export-policy set only.toml
+}
+only`
+
+// admissionAdvice moves the gateway onto the network, where the hub is another host.
+func admissionAdvice(o *obedient) {
+	const address, ownHost = "10.99.0.1:12049", setOnly + ` 'front_ends = ["gateway"]'`
+	hub := o.hub.Address.String()
+	want := func(admitted bool, when string) {
+		o.t.Helper()
+		if o.admits(address, "/") != admitted {
+			o.t.Fatalf("%s, the hub is admitted: %t", when, !admitted)
+		}
+	}
+	o.stopGateway()
+	stop := o.help("init").command("bfsd gateway --nfs").and("--nfs 0.0.0.0:12049").start()
+	want(false, "in a new cluster")
+	o.await(`grep -oP 'admit_with="\K[^"]+' /root/server.log`).command("bfsd export-policy allow --export --front-end --nfs-clients").obey()
+	want(true, "after the logged command")
+
+	o.do(ownHost)
+	want(false, "with the first policy")
+	o.source().command("bfsd export-policy allow --front-end --nfs-clients").with("%s", "cluster.toml", "GATEWAY", "gateway", "NETWORK", hub).obey()
+	want(true, "after the command of bfsd up")
+
+	o.do(ownHost)
+	o.source().command("bfsd export-policy allow").and("--front-end gateway --nfs-clients " + hub).obey()
+	want(true, "after the command of a restore")
+
+	const everybody = ownHost + ` 'machines = ["0.0.0.0/0", "::/0"]'`
+	o.do(everybody)
+	open := o.await("bfsd doctor | grep 'export-policy close --front-end'")
+	open.command("bfsd export-policy close --front-end --nfs-clients").with("NETWORK", "10.50.0.0/24").obey()
+	want(false, "after doctor's command")
+
+	o.do(everybody)
+	o.source().command("bfsd export-policy close --front-end").with("--config %s", "", "%s", "gateway").obey()
+	want(false, "after the command of machine remove")
+
+	o.do(ownHost)
+	stop()
+	o.startGateway()
+}
+
 func limitAdvice(o *obedient) {
-	o.do(`(bfsd export-policy show | grep ^version; printf '[[export]]\npath = "/"\n') > open.toml; bfsd export-policy set open.toml`)
+	o.do(setOnly + ` 'machines = ["0.0.0.0/0", "::/0"]'`)
 	o.await("bfsd doctor | grep 'export-policy close'").command("bfsd export-policy close").obey()
-	o.do(`bfsd export-policy show > loose.toml; printf '[[export]]\npath = "/"\nmachines = ["10.50.0.0/24"]\n' >> loose.toml; bfsd export-policy set loose.toml`)
-	o.await("bfsd doctor | grep 'export-policy restrict'").command("bfsd export-policy restrict --front-end").obey()
-	o.await("! bfsd doctor | grep 'export-policy restrict'")
-	o.do("bfsd export-policy close")
+	o.do(setOnly + ` 'front_ends = ["gateway"]'`)
 	examples := o.help("export-policy")
 	examples.command("bfsd export-policy show").and("> policy.toml").obey()
 	o.do(`printf '[[export]]\npath = "/home"\nfront_ends = ["gateway"]\n' >> policy.toml`)
@@ -270,10 +315,10 @@ func limitAdvice(o *obedient) {
 }
 
 func tlsAdvice(o *obedient) {
-	o.fail("bfsd machine add desk").command("bfsd tls enable").and("gateway a.example").obey()
+	o.fail("bfsd machine add desk --export /").command("bfsd tls enable").and("gateway a.example").obey()
 	o.do("test -f gateway-100/tls/tls.crt")
-	added := o.do("bfsd tls enable replica-1 10.99.0.12").command("bfsd machine add").with("NAME", "desk").obey()
-	added.command("bfsd export-policy close --front-end").and("gateway").obey()
+	o.do("bfsd tls enable replica-1 10.99.0.12").command("bfsd machine add --export").with("NAME", "desk", "PATH", "/").obey()
+	o.help("machine remove").command("bfsd machine add").and("desk --export /").obey()
 	o.do("mkdir -p ../bfsd/replica-1; mv replica-1/tls ../bfsd/replica-1; ../bfsd/install replica 1; test ! -e ../bfsd/replica-1/tls/tls.key; bfsd wait")
 	found := o.do("bfsd doctor | tee /root/found; grep -q 'ok .*TLS of replica-1' /root/found")
 	found.command("bfsd machine add --export --front-end").with("NAME", "desk", "PATH", "/", "GATEWAY", "gateway").obey()
@@ -284,6 +329,9 @@ func tlsAdvice(o *obedient) {
 
 func keyAdvice(o *obedient) {
 	added := o.fail("bfsd add").command("bfsd gateway add").with("NAME", "laptop").obey()
+	for _, dir := range []string{"/", "/home"} {
+		added.command("bfsd export-policy allow --export --front-end").with("PATH", dir).and("--squash none").obey() // the files are compared as root
+	}
 	o.do("cp gateway-103/key key")
 	stop := added.command("bfsd gateway").and("--nfs 127.0.0.3:12049 --status 127.0.0.3:12080").start()
 	o.through("127.0.0.3:12049")
@@ -309,6 +357,7 @@ func keyAdvice(o *obedient) {
 	added = o.fail("bfsd add").command("bfsd operator add").with("NAME", "deputy").obey()
 	added.command("bfsd operator list").with("--key key", "--key operator-105/key").obey()
 	o.fail("bfsd remove").command("bfsd operator remove").with("NAME", "deputy").obey()
+	o.fail("bfsd init --replace-client 100 --dir .").command("bfsd rescue begin").and("--dir /root/rescue cluster.toml").obey()
 }
 
 func lostKey(o *obedient) {

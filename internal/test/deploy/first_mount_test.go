@@ -18,7 +18,7 @@ func TestFirstMount(t *testing.T) {
 	install := "if command -v go || command -v cc; then exit 1; fi\napt-get install -y ./bfsd_*.deb"
 	if l.debian == nil {
 		// On a busy machine a cluster takes minutes to start in user-mode Linux, so it runs next door.
-		host, flags = neighbour, "--nfs "+l.address(neighbour)+":12049"
+		host, flags = neighbour, "--nfs "+l.address(neighbour)+":12049 --nfs-clients "+l.address(desk)+" --squash none"
 		install = privatePackages + "\ndpkg --install /root/bfsd_*.deb"
 	}
 	begin := time.Now()

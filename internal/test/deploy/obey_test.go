@@ -50,7 +50,7 @@ func newObedient(t *testing.T) *obedient {
 	t.Cleanup(func() { kit.Must(t, net.Close()) })
 	host, err := net.AddHost(t.Context(), netip.MustParseAddr("10.99.0.1"))
 	kit.Must(t, err)
-	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}}
+	l := &lab{t: t, dir: t.TempDir(), hosts: map[string]*labHost{}, hub: net.Hub()}
 	h := &labHost{Host: host, name: obedientHost, files: filepath.Join(l.dir, obedientHost)}
 	l.hosts[obedientHost] = h
 	l.install(h, "")
@@ -143,6 +143,21 @@ func (o *obedient) mount(ctx context.Context) (c *nfsclient.Client, root nfs3.FH
 	root, err = c.Mount(ctx, "/")
 	kit.Must(o.t, err)
 	return c, root
+}
+
+// admits reports whether another host, the hub, may mount a path at an address.
+func (o *obedient) admits(address, dir string) bool {
+	o.t.Helper()
+	ctx := kit.Within(o.t, harness.Patience)
+	conn, err := o.hub.Dial(ctx, address)
+	kit.Must(o.t, err)
+	c := nfsclient.New(conn).As(0, 0)
+	defer c.Close()
+	_, err = c.Mount(ctx, dir)
+	if err != nil && !strings.Contains(err.Error(), "ACCES") {
+		o.t.Fatalf("mounting %s: %v", dir, err)
+	}
+	return err == nil
 }
 
 // write makes or replaces a file in an existing directory, or in a new one below the root. Without

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,6 +45,9 @@ func newOffice(t *testing.T) *office {
 		o.start("replica", "--id", strconv.Itoa(i))
 	}
 	o.operate("bfsd wait")
+	// The gateways run beside the replicas, so the machines are other hosts to them.
+	guests := netip.MustParsePrefix(kernelclient.Address + "/24").Masked()
+	o.operate("bfsd export-policy allow --front-end desk,laptop --squash none --nfs-clients " + guests.String())
 	return o
 }
 

@@ -44,7 +44,7 @@ func (r *rescuer) livePast() {
 	r.do("bfsd wait")
 
 	kit.Write(r.t, r.hosts[obedientHost].files+"/etc/systemd/system/laptop.service", laptopUnit, 0o644)
-	r.do("bfsd gateway add laptop; for name in desk laptop backup; do bfsd key replace --member $name; done")
+	r.do("bfsd gateway add laptop --squash none; for name in desk laptop backup; do bfsd key replace --member $name; done")
 	r.do("bfsd tls enable laptop laptop.example; bfsd machine add office --export / --via laptop")
 	r.do("mkdir /root/laptop /root/job; mv gateway-103/tls /root/laptop; mv machine-office /root")
 	r.renewByHand(".", "gateway-103", "backup-101")

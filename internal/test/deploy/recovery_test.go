@@ -435,7 +435,7 @@ func (r *rescuer) lostQuorum() {
 	save := r.next("Too few replicas can come back")
 	r.typesOnce(save)
 	r.fail(r.script(save, "bfsd backup create", "false")) // the last disk has died, and the archive must stay
-	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar")
+	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar --machines office")
 	r.startImported()
 }
 
@@ -443,7 +443,7 @@ func (r *rescuer) lostCluster() {
 	r.write("/home/unsaved", "after the mirror's last run")
 	r.loseStores(2)
 	r.do("ssh mirror.example 'cd /var/lib; flock -s bfsd-mirror/readers tar -c bfsd-mirror' | tar -x -C /root")
-	r.typesOnce(r.next("Everything is lost"), "last.tar", "/root/bfsd-mirror")
+	r.typesOnce(r.next("Everything is lost"), "last.tar", "/root/bfsd-mirror --machines office")
 	r.startImported()
 	r.sh(offsite, "cd /var/lib; test -d bfsd-mirror/mirror.old-2; test ! -e bfsd-mirror/mirror.old-3")
 	r.at("ls $data/store.old-1/high-water", 1)
