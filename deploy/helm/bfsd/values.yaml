@@ -27,6 +27,7 @@ gateway:
   # Those of them that also listen for other machines, with the Secret bfsd-gateway-ID-tls. They
   # serve only the hosts that the export policy admits: docs/kubernetes.md
   tlsNodes: []
+  noReservedPorts: false # they accept ports above 1023, so every account of their client hosts can act as any user
   kind: DaemonSet # one for each node. Or Deployment, whose pod every drain evicts
   imageTag: "" # holds the gateways back while the replicas are upgraded; default: image.tag
   nfsPort: 12049 # on the node's loopback

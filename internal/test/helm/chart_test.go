@@ -86,6 +86,18 @@ func TestChartGivesACertificateToTheNamedGatewayAlone(t *testing.T) {
 	}
 }
 
+func TestOnlyAValueLiftsTheCheckOfReservedPorts(t *testing.T) {
+	tier.Check(t)
+	d := newDesk(t, "helm")
+	for values, want := range map[string]int{"": 0, ",gateway.noReservedPorts=true": 1} {
+		out := d.run(template + "--set gateway.nodes.a=100,gateway.nodes.b=101,gateway.tlsNodes[0]=b" + values)
+		got := strings.Count(out, `{name: BFSD_RESERVED_PORTS, value: "0"}`)
+		if got != want {
+			t.Errorf("with %q, %d gateways accept any port, want %d", values, got, want)
+		}
+	}
+}
+
 func TestAGatewaysStatusLeavesItsNodeOnlyForPrometheus(t *testing.T) {
 	tier.Check(t)
 	d := newDesk(t, "helm")

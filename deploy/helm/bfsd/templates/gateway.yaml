@@ -59,6 +59,9 @@ spec:
             {{- if $tls }}
             - {name: BFSD_TLS, value: "on"} # /data does not last, so auto would forget
             - {name: BFSD_TLS_DIR, value: /etc/bfsd-tls}
+            {{- if $gateway.noReservedPorts }}
+            - {name: BFSD_RESERVED_PORTS, value: "0"} # release 0.11 knows no flag for it
+            {{- end }}
             {{- end }}
           ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: {{ $gateway.statusPort -}} }
