@@ -71,7 +71,7 @@ func TestGuideUpgradesAnEarlierRelease(t *testing.T) {
 	l.checkPrograms(tree, replicaHosts...)
 	l.awaitWrites()
 	l.operate(tree, `test "$(bfsd deploy | grep -c 'nothing to change')" = 5`)
-	l.operate(tree, "bfsd status --json | jq -e 'all(.replicas[].rules; .in_force > 6)'")
+	l.operate(tree, "bfsd status --json | jq -e 'all(.replicas[].rules; .in_force > 10)'")
 
 	t.Log(l.sh(desk, `touch stop
 while systemctl -q is-active bfsd-writer; do sleep 0.2; done

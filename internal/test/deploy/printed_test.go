@@ -38,7 +38,8 @@ var notTyped = map[string]string{
 	"smartctl":         "as dmesg",
 	"timedatectl":      "as dmesg",
 
-	"bfsd handles renew": "needs the data of release 0.1: TestHandlesOfTheFirstReleaseAreRenewed of internal/test/e2e types it",
+	"bfsd export-policy upgrade": "needs a cluster of release 0.11: TestDeployUpgradesAnOpenGatewayBesideAWriter types it",
+	"bfsd handles renew":         "needs the data of release 0.1: TestHandlesOfTheFirstReleaseAreRenewed of internal/test/e2e types it",
 }
 
 // The commands besides bfsd's that messages can name. The second kind are also words, or names of
