@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,8 +46,8 @@ func (f *fleet) says(script string, code int, phrases ...string) string {
 	return out
 }
 
-// wantLevel fails unless all replicas have this feature level in force.
-func (f *fleet) wantLevel(level int) {
+// levels returns the feature level in force at each replica.
+func (f *fleet) levels() (levels []int) {
 	f.t.Helper()
 	out, _ := f.try("bfsd status --json 2>/dev/null") // it fails while the level is held
 	var report struct {
@@ -57,14 +58,17 @@ func (f *fleet) wantLevel(level int) {
 		}
 	}
 	decode(f.t, []byte(out), &report)
-	if len(report.Replicas) != len(f.replicas) {
-		f.t.Fatalf("the status lacks replicas:\n%s", out)
+	for _, r := range report.Replicas {
+		levels = append(levels, r.Rules.InForce)
 	}
-	for id, r := range report.Replicas {
-		if r.Rules.InForce != level {
-			f.t.Fatalf("replica %d is at level %d, want %d", id, r.Rules.InForce, level)
-		}
-	}
+	return levels
+}
+
+// awaitLevel waits until all replicas tell this level. No level ever falls.
+func (f *fleet) awaitLevel(level int) {
+	f.t.Helper()
+	reached := func() bool { return slices.Equal(f.levels(), slices.Repeat([]int{level}, len(f.replicas))) }
+	harness.Await(f.t, fmt.Sprint("feature level ", level), reached, func() string { return fmt.Sprint(f.levels()) })
 }
 
 // wantTodaysProgram fails unless the replicas and the desk's gateway run it.
@@ -89,12 +93,24 @@ func TestDeployUpgradesGatewaysOnLoopbackWithoutAFurtherStep(t *testing.T) {
 		t.Errorf("it warns, although no other host can mount:\n%s", out)
 	}
 	f.wantTodaysProgram()
-	f.wantLevel(11)
+	f.awaitLevel(11)
 	f.succeeds("bfsd status\nbfsd doctor")
 	got := f.sh(desk, "echo after >>/mnt/bfsd/journal\ndd if=/mnt/bfsd/journal iflag=direct status=none")
 	if got != "before\nafter\n" {
 		t.Errorf("the file has %q", got)
 	}
+}
+
+func TestADecisionBeforeTheUpgradeLetsTheLevelRise(t *testing.T) {
+	tier.Long(t)
+	page := guide(t, map[string]int{"upgrade_keep": 1})
+	f := newOpenFleet(t)
+	f.succeeds(page["upgrade_keep"][0])
+	f.awaitLevel(10)
+
+	f.succeeds("bfsd deploy --yes")
+	f.awaitLevel(11)
+	f.says("bfsd export-policy show", 0, "10.1.2.0/24")
 }
 
 const gatewayOnTheNetwork = `mkdir -p /etc/systemd/system/bfsd-gateway.service.d
@@ -131,7 +147,7 @@ func TestDeployUpgradesAnOpenGatewayBesideAWriter(t *testing.T) {
 
 	out := f.says("bfsd deploy --yes", 6, "bfsd doctor:")
 	f.wantTodaysProgram()
-	f.wantLevel(10)
+	f.awaitLevel(10)
 	f.says("bfsd status", 1, "bfsd export-policy upgrade")
 	f.awaitLaptop()
 
@@ -141,7 +157,7 @@ func TestDeployUpgradesAnOpenGatewayBesideAWriter(t *testing.T) {
 		t.Fatalf("the last findings lack a command that keeps the laptop:\n%s", findings)
 	}
 	f.succeeds(decision)
-	f.wantLevel(11)
+	f.awaitLevel(11)
 	f.succeeds("bfsd status\nbfsd doctor")
 	f.awaitLaptop()
 
