@@ -38,7 +38,7 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Run("resize", "--config", file, "--max-bytes", "64MiB", "--max-files", "5000")
-	s.Run("gateway", "add", "payroll", "--config", file)
+	s.Run("gateway", "add", "payroll", "--squash", "none", "--config", file)
 	s.SetExports(dir, "[[export]]\npath = '/'\nfront_ends = ['payroll']\n")
 	s.Run("snapshot", "create", "monday", "--config", file)
 	whole, single, key := filepath.Join(safe, "whole.tar"), filepath.Join(safe, "single.tar"), filepath.Join(dir, "backup-101", "key")
@@ -58,7 +58,7 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 			t.Errorf("%v: payroll has lost its export:\n%s", args, out)
 		}
 	}
-	if _, _, out := importHere(t, whole, "--nfs-clients", "10.0.0.0/8"); !strings.Contains(out, "none of --nfs-clients") {
+	if _, _, out := importHere(t, whole, "--nfs-clients", "10.0.0.0/8"); !strings.Contains(out, "has nothing for 10.0.0.0/8 of --nfs-clients") {
 		t.Errorf("--nfs-clients has opened an export, or was ignored without a word:\n%s", out)
 	}
 }

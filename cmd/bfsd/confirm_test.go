@@ -49,7 +49,7 @@ func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
 	tier.Check(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
-	s.Run("gateway", "add", "mover", "--config", dir+"/cluster.toml")
+	s.Run("gateway", "add", "mover", "--squash", "none", "--config", dir+"/cluster.toml")
 	bfsd := terminal.Quote(s.Command(t.Context()).Path)
 	put := bfsd + ` put --key "$(ls gateway-*/key | tail -n 1)" from /to`
 	loseMost := "mkdir -p from; touch from/a from/b from/c; " + put + "; rm from/b from/c; " + put + " --delete"

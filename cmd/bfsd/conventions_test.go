@@ -160,7 +160,8 @@ func TestEveryCommandKeepsTheConventions(t *testing.T) {
 			}
 		}
 		for _, f := range flags {
-			if better := otherNames[f.Name]; better != "" {
+			better := otherNames[f.Name]
+			if better != "" && !namesCertifiedHosts(name, "--"+f.Name) {
 				t.Errorf("bfsd %s: call --%s %s, as the other commands do", name, f.Name, better)
 			}
 			if placeholders[f.Name] == nil {
@@ -190,6 +191,11 @@ var otherNames = map[string]string{
 var outdatedWords = regexp.MustCompile(`bfsd (export|import|log|log-policy)([ ,.;:]|$)|--(seal|via|out|bytes|files|member|machines|overwrite|open)\b|` +
 	`(?i)\b(sealed|seals|processors?|history|stands? still|admits?|an order|room for)\b|\bauthority('s)? [^(b]`)
 
+// namesCertifiedHosts reports whether a flag is for the hosts of bfsd machine add, and so no former name of --nfs-clients.
+func namesCertifiedHosts(command, flag string) bool {
+	return command == "backup restore" && flag == "--machines"
+}
+
 func TestTheHelpUsesTheCurrentNamesAndTheFieldsTerms(t *testing.T) {
 	for name, command := range shownCommands(t) {
 		texts := []string{command.Help, command.Detail, command.Parent.Help, command.Parent.Detail}
@@ -200,8 +206,10 @@ func TestTheHelpUsesTheCurrentNamesAndTheFieldsTerms(t *testing.T) {
 			texts = append(texts, argument.Help)
 		}
 		for _, text := range texts {
-			if word := outdatedWords.FindString(text); word != "" {
-				t.Errorf("the help of bfsd %s says %q: %s", name, word, text)
+			for _, word := range outdatedWords.FindAllString(text, -1) {
+				if !namesCertifiedHosts(name, word) {
+					t.Errorf("the help of bfsd %s says %q: %s", name, word, text)
+				}
 			}
 		}
 	}

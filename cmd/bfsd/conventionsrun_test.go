@@ -32,7 +32,7 @@ func newSampleCluster(t *testing.T) (bfsd string) {
 	t.Chdir(dir)
 	writeSampleFiles(t)
 	for _, line := range []string{
-		"snapshot schedule --off", "gateway add mover", "gateway add desk", "operator add bob", "backup add-key offsite",
+		"snapshot schedule --off", "gateway add mover --squash none", "gateway add desk", "operator add bob", "backup add-key offsite",
 		"put --key gateway-103/key many /home", "snapshot create first", "quota set --default --max-files 1000",
 		"tls enable gateway files.example", "machine add kiosk --export / --read-only", "backup create --output backup.tar", "mirror --dir mirror",
 	} {
@@ -97,7 +97,7 @@ func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
 	tier.Check(t)
 	bfsd := newSampleCluster(t)
 	// These ask only in situations that their own tests make.
-	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew")
+	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade")
 	before := settings(t)
 	for _, name := range asking {
 		typeOnTerminal(t, ".", bfsd+" "+terminal.QuoteAll(lineOf(name)...), "n\n", exit.Usage, "Go on? [y/N]")
@@ -142,7 +142,7 @@ func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 		{"operator list --key operator-105/key", exit.OK, "MEMBER NAME ROLE 102( operator){2} 105 bob operator$"},
 		{"operator add bob", exit.OK, "Commands need no --key there if it is in the subdirectory operator-"},
 		{"backup create --key backup-106/key --output second.tar", exit.OK, "signed by"},
-		{"machine list", exit.OK, "^NAME ACCESS SQUASH FRONT ENDS EXPORT kiosk read-only none gateway /$"},
+		{"machine list", exit.OK, "^NAME ACCESS SQUASH FRONT ENDS EXPORT kiosk read-only root gateway /$"},
 		{"operator remove desk", exit.Usage, `desk \(gateway 104\) is no operator, so nothing was changed`},
 		{"backup remove-key 105", exit.Usage, `bob \(operator 105\) is no backup`},
 		{"key replace desk --member backup", exit.Usage, "name the member once"},
@@ -200,7 +200,7 @@ func TestTheTimeoutEndsEveryCommandOnTime(t *testing.T) {
 	up, _ := harness.StartUp(s, dir)
 	t.Chdir(dir)
 	writeSampleFiles(t)
-	cliOK(t, "gateway", "add", "mover")
+	cliOK(t, "gateway", "add", "mover", "--squash", "none")
 	cliOK(t, "gateway", "add", "desk")
 	up.Stop()
 	cluster, err := config.Load("cluster.toml")

@@ -25,8 +25,10 @@ func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
 			}
 		}
 	}
+	check(false)
+	s.SetExports(dir, s.Run("export-policy", "show", "--config", conf)+"machines = ['0.0.0.0/0', '::/0']\n")
 	check(true)
-	s.SetExports(dir, s.Run("export-policy", "show", "--config", conf)+"machines = ['10.1.2.0/24']\n")
+	s.Run("export-policy", "close", "--front-end", "gateway", "--nfs-clients", "10.1.2.0/24", "--config", conf)
 	check(false)
 }
 

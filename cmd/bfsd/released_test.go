@@ -43,6 +43,9 @@ var sampleValues = map[string]string{
 	"KEY": "bfsd-public-1:J9QMo_dPKaWb-iv3h2EthoiJuKif8KFm9YOAYcLjMZPIFS0JAS_kFnqUzDDcGHBu97Tzlc0xeonCIZ_UfFXwRRcupxs",
 }
 
+// requiredSince has the flags whose defaults gave rights that nobody had named. The changelog has each.
+var requiredSince = map[string][]string{"machine add": {"--export=/"}}
+
 var (
 	usageInHelp = regexp.MustCompile(`^((?: [a-z][a-z-]*)*)(?: \(([a-z,]+)\))?((?: --\S+)*)(.*)`)
 	flagInHelp  = regexp.MustCompile(`(?m)^(?:  (-\w), | {6})(--[\w-]+)(?:=(\S+))?.*(?:\n {8}.*)*`)
@@ -94,6 +97,7 @@ func parseHelpPage(page string) (c releasedCommand) {
 		long, placeholder, _ := strings.Cut(flag, "=")
 		c.required = append(c.required, long+"="+releasedFlag{placeholder: placeholder}.values()[0])
 	}
+	c.required = append(c.required, requiredSince[strings.Join(name, " ")]...)
 	for argument := range strings.FieldsSeq(strings.TrimSuffix(usage[4], "[flags]")) {
 		value := cmp.Or(sampleValues[argument], "1")
 		if strings.HasPrefix(argument, "<") {

@@ -55,7 +55,7 @@ func TestADirectoryStaysClosedWhenItsGatewayIsRemoved(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "cluster.toml"), older, 0o644); err != nil { // names come from the replicas
 		t.Fatal(err)
 	}
-	s.SetExports(dir, show()+"\n[[export]]\npath = \"/secret\"\nfront_ends = [\"vault\"]\n")
+	s.SetExports(dir, show()+"\n[[export]]\npath = \"/secret\"\nfront_ends = [\"vault\"]\nsquash = \"root\"\n")
 	closed("exported to one gateway")
 	if shown := show(); !strings.Contains(shown, "vault") {
 		t.Errorf("the policy does not name the new gateway:\n%s", shown)

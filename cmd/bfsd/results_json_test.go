@@ -19,7 +19,7 @@ func TestPutBackupAndResizePrintTheirResultsAsJSON(t *testing.T) {
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	t.Chdir(dir)
-	s.Run("gateway", "add", "mover", "--config", dir+"/cluster.toml")
+	s.Run("gateway", "add", "mover", "--squash", "none", "--config", dir+"/cluster.toml")
 	kit.Write(t, "two/a", "one", 0o644)
 	kit.Write(t, "two/b", "two", 0o644)
 	kit.Write(t, "one/a", "another", 0o644)

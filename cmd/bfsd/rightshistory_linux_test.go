@@ -30,7 +30,7 @@ type rightsHistory struct {
 	names int // given to members
 	now   map[string]memberRights
 
-	open  bool            // the policy is still that of a cluster on loopback: everything for everybody
+	open  bool            // the policy is still that of a cluster on loopback: everything for this host
 	bound map[string]bool // gateways that act as boundUser in /home
 }
 
@@ -55,12 +55,12 @@ func TestMembersHaveOnlyTheRightsThatTheyWereGiven(t *testing.T) {
 	}
 }
 
-// Even seeds begin with --nfs-clients, and odd ones with everything for everybody.
+// Even seeds begin with --nfs-clients, and odd ones with everything for this host.
 func newRightsHistory(t *testing.T, seed uint64) *rightsHistory {
 	h := &rightsHistory{t: t, rng: rand.New(rand.NewPCG(seed, 0)), dir: filepath.Join(t.TempDir(), "cluster"), open: seed%2 == 1, bound: map[string]bool{}}
 	flags := []string{"--durability", "os", "--max-bytes", "64MiB", "--gateways", h.pick("", "desk", "desk,laptop")}
 	if !h.open {
-		flags = append(flags, "--nfs-clients", clientNetwork)
+		flags = append(flags, "--nfs-clients", clientNetwork, "--squash", "none")
 	}
 	h.lines = []string{"init " + strings.Join(flags, " ")}
 	harness.Local(t).Init(h.dir, flags...)
@@ -272,7 +272,7 @@ func (h *rightsHistory) editPolicy(what string, edit func([]config.Export) []con
 	h.run("export-policy", "set", kit.Write(h.t, filepath.Join(h.t.TempDir(), "policy.toml"), string(text), 0o600))
 }
 
-// bind follows "Bind a gateway to one user" in docs/exports.md, and then adds a gateway for somebody else.
+// bind follows "Bind a gateway to one user" in docs/exports.md, and then adds gateways for other people.
 func (h *rightsHistory) bind() {
 	name := h.someGateway()
 	h.editPolicy("bind "+name, func(all []config.Export) []config.Export {
@@ -288,6 +288,9 @@ func (h *rightsHistory) bind() {
 	h.bound[name] = true
 	h.observeAbout(name)
 	h.addGateway()
+	second := h.newName()
+	h.run("gateway", "add", second, "--like", name)
+	h.observeAbout(second)
 }
 
 // takeOut removes a gateway from the entries of /.

@@ -50,7 +50,7 @@ func checkSampleOfPut(t *testing.T, dir string) {
 	want := kit.Sample(t, "../../docs/moving.md", "./bfsd "+flags+" /home /home")
 	t.Run("the manual's sample of put", func(t *testing.T) {
 		t.Chdir(dir)
-		cliOK(t, "gateway", "add", "mover")
+		cliOK(t, "gateway", "add", "mover", "--squash", "none")
 		kit.Must(t, os.Rename("gateway-103/key", "key"))
 		home := t.TempDir()
 		for i := range 40 {
