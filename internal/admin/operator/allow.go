@@ -51,6 +51,9 @@ func (o *Operator) Allow(a Allowance) (given []config.Export, version uint64, er
 	for _, id := range ids {
 		own := cmp.Or(exports.OwnRights(policy.Exports, id, a.Dir), new(fsstate.Export))
 		e := exports.Squashed(*own, a.Squash)
+		if a.Squash == config.SquashAll && len(networks) > 0 { // to nobody, also where the own host is bound to a user
+			e = exports.Squashed(fsstate.Export{}, a.Squash)
+		}
 		e.Path, e.ReadOnly = a.Dir, a.ReadOnly || (own.ReadOnly && len(networks) > 0)
 		e.FrontEnds, e.Machines = []fsstate.FrontEnd{id}, networks
 		if len(networks) == 0 {
