@@ -35,6 +35,10 @@ func (c exportPolicyUpgradeCmd) operate(p *process, o *operator.Operator) error 
 		frontEnd, hosts, _ := strings.Cut(flag, "=")
 		keep[frontEnd] = append(keep[frontEnd], strings.Split(hosts, ",")...)
 	}
+	_, err := o.Clients() // fails within --timeout, which a silent replica's status would outlast
+	if err != nil {
+		return err
+	}
 	u, err := o.PlanUpgrade(askReplicas(p, o), keep)
 	if err != nil {
 		return err
