@@ -2,7 +2,6 @@ package main
 
 import (
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,10 +10,9 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// Closing names the gateways in an entry that had no front ends, so doctor no longer warns of it.
-func TestClosingWarnsOfGatewaysThatKeepANetworksEntry(t *testing.T) {
+// An entry without front ends that an operator writes today is meant, so closing keeps it for the gateways.
+func TestClosingNamesTheGatewaysThatKeepANetworksEntry(t *testing.T) {
 	tier.Check(t)
-	const warning = `WARNING: gateways can still use "/" by claiming an address of 10.50.0.0/24`
 	s, dir := harness.Local(t), t.TempDir()
 	s.Init(dir, "--gateways", "desk,laptop")
 	harness.StartUp(s, dir)
@@ -35,23 +33,23 @@ machines = ["10.50.0.0/24"]
 	}
 	for _, command := range [][]string{restoring, closing} {
 		code, out, errs := cliRun(t, append(command, "--nfs-clients", "10.50.0.0/24")...)
-		if code != 0 || !strings.Contains(out+errs, warning) {
-			t.Errorf("%s exits with %d, want 0 and %q:\n%s%s", command[:2], code, warning, out, errs)
+		if code != 0 || strings.Contains(out+errs, "WARNING") {
+			t.Errorf("%s exits with %d, want 0 and no warning:\n%s%s", command[:2], code, out, errs)
 		}
 	}
 
 	shown := cliOK(t, "export-policy", "show", "--config", file)
-	s.SetExports(dir, strings.Replace(shown, "['desk', 'laptop']", `["(none)"]`, 1))
-	if _, _, errs := cliRun(t, closing...); strings.Contains(errs, warning) {
-		t.Errorf("close warns after the repair: %s", errs)
+	if !strings.Contains(shown, "['desk', 'laptop']") {
+		t.Fatalf("the closed policy does not name the gateways:\n%s", shown)
 	}
+	s.SetExports(dir, strings.Replace(shown, "['desk', 'laptop']", `["(none)"]`, 1))
+	cliOK(t, closing...)
 	if shown := cliOK(t, "export-policy", "show", "--config", file); strings.Contains(shown, "laptop") {
 		t.Errorf("the repaired policy names laptop:\n%s", shown)
 	}
 }
 
-// Release 0.10 has written both entries. The printed commands repair them, and change nothing else.
-func TestDoctorRepairsEntriesThatServeTooMany(t *testing.T) {
+func TestRestrictRepairsEntriesThatServeTooMany(t *testing.T) {
 	tier.Check(t)
 	s, dir := harness.Local(t), t.TempDir()
 	s.Init(dir, "--gateways", "desk,bobs-laptop,carols-laptop")
@@ -61,6 +59,7 @@ func TestDoctorRepairsEntriesThatServeTooMany(t *testing.T) {
 [[export]]
 path = "/"
 front_ends = ["bobs-laptop", "carols-laptop"]
+machines = ["0.0.0.0/0", "::/0"]
 squash = "all"
 anon_uid = 1002
 [[export]]
@@ -70,15 +69,6 @@ front_ends = ["desk"]
 path = "/"
 machines = ["10.50.0.0/24"]
 `)
-	advised := func() [][]string {
-		s.AwaitEqualRoots(dir)
-		_, out, _ := cliRun(t, "doctor", "--config", file)
-		return regexp.MustCompile(`(?m) (export-policy restrict .*)$`).FindAllStringSubmatch(out, -1)
-	}
-	commands := advised()
-	if len(commands) != 2 {
-		t.Fatalf("doctor advises %q, want two commands", commands)
-	}
 	for _, refused := range []struct {
 		args string
 		code int
@@ -95,16 +85,12 @@ machines = ["10.50.0.0/24"]
 			t.Errorf("restrict %s exits with %d, want %d and %q: %s", refused.args, code, refused.code, refused.says, errs)
 		}
 	}
-	for _, command := range commands {
-		cliOK(t, strings.Fields(strings.ReplaceAll(command[1], "'", ""))...)
-	}
+	cliOK(t, "export-policy", "restrict", "3", "--front-end", "replica-0,replica-1,replica-2,replica-3", "--config", file)
+	cliOK(t, "export-policy", "restrict", "1", "--front-end", "bobs-laptop", "--config", file)
 	shown := cliOK(t, "export-policy", "show", "--config", file)
 	for _, want := range []string{"front_ends = ['bobs-laptop']", "front_ends = ['desk']", "front_ends = ['replica-0', 'replica-1', 'replica-2', 'replica-3']"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("the repaired policy lacks %s:\n%s", want, shown)
 		}
-	}
-	if left := advised(); len(left) > 0 {
-		t.Errorf("after the repair, doctor advises %q", left)
 	}
 }
