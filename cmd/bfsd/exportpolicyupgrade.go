@@ -119,16 +119,17 @@ func keepAdvice(file string, u *operator.Upgrade, kept ...string) string {
 	}
 	hint := "To keep them, with the rights that they have"
 	for _, l := range u.Lockouts {
-		if l.OwnHost {
+		// With an audit log, a front end without known hosts has none that could lose data.
+		if l.OwnHost || (len(l.Hosts) == 0 && u.Audited()) {
 			flags = append(flags, "--keep-hosts", l.FrontEnd)
 		}
 		if len(l.Hosts) > 0 {
 			flags = append(flags, "--keep-hosts", l.FrontEnd+"="+strings.Join(l.Hosts, ","))
-		} else if l.Unknown {
+		} else if l.Unknown && !u.Audited() {
 			flags = append(flags, "--keep-hosts", l.FrontEnd+"=NETWORK")
 		}
 		if l.Unknown {
-			hint = "Only hosts that have lately changed or locked files are known, so add the others, or name their networks. To keep them, with the rights that they have"
+			hint = "Only hosts that have lately changed or locked files are known, so add the others, as in FRONT-END=NETWORK. To keep them, with the rights that they have"
 		}
 	}
 	return hint + ":\n  " + doctor.UpgradeCommand(file, flags...)

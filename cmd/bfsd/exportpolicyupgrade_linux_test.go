@@ -27,7 +27,7 @@ func TestTheLevelIsHeldUntilAnOperatorSaysWhoKeepsAnOpenGateway(t *testing.T) {
 	tier.Check(t)
 	s := newOfLevel10(t, serverAddress)
 	up := s.start("up", "--dir", s.dir, "--nfs", sharedNFS)
-	says := func() bool { return strings.Contains(up.Output.String(), "--keep-hosts desk=NETWORK") }
+	says := func() bool { return strings.Contains(up.Output.String(), "--keep-hosts desk") }
 	harness.Await(t, "the advice of bfsd up", says, up.Output.String)
 	s.want(exit.OK, "wait")
 	for _, command := range []string{"status", "doctor"} {

@@ -170,3 +170,16 @@ func TestNoOperatorTakesAPassphraseAwayUnasked(t *testing.T) {
 		t.Errorf("a join key after a sealed one: exit code %d: %s", code, errs)
 	}
 }
+
+// Release 0.11 may have sealed the operator's key with the first line of such a file.
+func TestANewCAIsNotSealedWithTheFirstOfSeveralLines(t *testing.T) {
+	tier.Check(t)
+	m := deploy(t)
+	m.awaitSettled(0, 1, 2, 3)
+	m.sealKey("operator-102")
+	lines := kit.Write(t, filepath.Join(t.TempDir(), "random"), "correct horse\nyz", 0o600)
+	code, _, errs := cliRun(t, "tls", "enable", "replica-0", "files.example", "--passphrase-file", lines, "--config", filepath.Join(m.admin, "cluster.toml"))
+	if code == exit.OK || !strings.Contains(errs, "several lines") {
+		t.Errorf("exit code %d: %s", code, errs)
+	}
+}

@@ -128,7 +128,7 @@ func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	case uid == 0:
 		fmt.Fprint(p.stdout, rootOwned)
 	}
-	c.printClients(p, nfsAddr)
+	c.printAdmission(p, nfsAddr)
 	fmt.Fprintf(p.stdout, "  status page:      http://%s/\n", c.Status)
 	fmt.Fprintf(p.stdout, "  status:           %s status --config %s\n", terminal.OwnName(), terminal.Quote(c.configPath()))
 	for _, r := range cluster.Replicas {

@@ -4,17 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
-	"strings"
+	"path/filepath"
 	"time"
 
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/admin/supervisor"
-	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 	"bfsd/internal/core/fsop"
-	"bfsd/replica/config"
 )
 
 // networks returns --nfs-clients as the export policy has them.
@@ -58,48 +55,51 @@ func (c upCmd) admit(p *process, local *supervisor.Cluster) error {
 	if err := o.ShareGateways(networks, c.Squash); err != nil {
 		return fmt.Errorf("admitting --nfs-clients: %w", err)
 	}
-	return nil
+	return printAdmitted(p, o)
+}
+
+// printAdmitted says what other hosts may do at the first gateway.
+func printAdmitted(p *process, o *operator.Operator) error {
+	gateways, err := o.Gateways()
+	if err != nil || len(gateways) == 0 {
+		return err
+	}
+	id, _ := o.Cluster.FrontEnd(gateways[0])
+	usable, _, err := o.Rights(id)
+	for _, e := range usable {
+		if len(e.Machines) > 0 {
+			fmt.Fprintf(p.stdout, "The gateway may %s.\n", describeRights(&e))
+		}
+	}
+	return err
 }
 
 // upgrade decides on the policy of an earlier release, unless that may lock out somebody whom the
 // command line does not speak of.
 func (c upCmd) upgrade(p *process, o *operator.Operator, report doctor.Report, addr string, networks []string) (decided bool, err error) {
-	gateways, err := o.Gateways()
-	if err != nil {
-		return false, err
-	}
-	keep := map[string][]string{}
+	var u *operator.Upgrade
 	if len(networks) > 0 {
-		// Front ends know their own host at this address only once the level has risen.
-		own := netip.MustParseAddrPort(addr).Addr().WithZone("").String()
-		for _, name := range gateways {
-			keep[name] = append(slices.Clone(networks), own)
-		}
+		u, err = o.PlanSharedUpgrade(report, netip.MustParseAddrPort(addr).Addr().WithZone(""), networks, c.Squash)
+	} else {
+		u, err = o.PlanUpgrade(report, nil)
 	}
-	u, err := o.PlanUpgrade(report, keep)
 	if err != nil || !u.Needed {
 		return err == nil, err
-	}
-	if len(networks) > 0 { // the flag names all who should mount
-		u.Lockouts = slices.DeleteFunc(u.Lockouts, func(l operator.Lockout) bool { return !l.OwnHost && len(l.Hosts) == 0 })
 	}
 	if len(u.Lockouts) > 0 {
 		printLockouts(p.stderr, u)
 		p.tell(doctor.HeldText + ". " + keepAdvice(c.configPath(), u))
 		return false, nil
 	}
-	return true, signUpgrade(p, o, u)
+	if err := signUpgrade(p, o, u); err != nil || askReplicas(p, o).Level() < uint32(fsop.RulesClosed) {
+		return true, err
+	}
+	return true, o.EndInterim(u)
 }
 
-// printClients says who may mount a cluster on a network address.
-func (c upCmd) printClients(p *process, addr string) {
-	switch {
-	case len(c.NFSClients) > 0 && c.Squash == config.SquashNone:
-		fmt.Fprintf(p.stdout, "  client hosts:     %s, also as root\n", strings.Join(c.NFSClients, ", "))
-	case len(c.NFSClients) > 0:
-		fmt.Fprintf(p.stdout, "  client hosts:     %s; root there acts as nobody, unless you add --squash none\n", strings.Join(c.NFSClients, ", "))
-	case !netip.MustParseAddrPort(addr).Addr().IsLoopback():
-		fmt.Fprintf(p.stdout, "  to admit hosts:   %s export-policy allow --config %s --front-end GATEWAY --nfs-clients NETWORK, or add --nfs-clients here\n",
-			terminal.OwnName(), terminal.Quote(c.configPath()))
+// printAdmission says how to admit hosts to a cluster on a network address.
+func (c upCmd) printAdmission(p *process, addr string) {
+	if !netip.MustParseAddrPort(addr).Addr().IsLoopback() {
+		fmt.Fprintf(p.stdout, "  other hosts:      need --nfs-clients NETWORK, and their root --squash none. Refusals are logged in %s\n", filepath.Join(c.Dir, "gateway-*", "log"))
 	}
 }

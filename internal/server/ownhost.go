@@ -22,14 +22,20 @@ type markingBackend struct {
 	tooLow  atomic.Pointer[time.Time] // when it last had not
 }
 
-// levelRetry is how long operations then stay unmarked. No mount depends on the mark when the level
-// rises, because the operator's decision has named its address.
+// levelRetry is how long operations then stay unmarked, unless one is refused.
 const levelRetry = time.Second
 
 // Invoke implements nfs.Backend.
 func (b *markingBackend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
 	if !b.isOwn(op) {
 		return b.Follower.Invoke(ctx, op)
+	}
+	at := b.tooLow.Load()
+	if at != nil && !b.inForce.Load() && time.Since(*at) < levelRetry {
+		r, answer, err := b.Follower.Invoke(ctx, op)
+		if err != nil || r.Code() != fsop.EACCES {
+			return r, answer, err
+		}
 	}
 	if err := b.askLevel(ctx); err != nil {
 		return nil, nil, err
@@ -55,8 +61,7 @@ func (b *markingBackend) isOwn(op *fsop.Op) bool {
 
 // askLevel finds out whether the mark is in force, by a query that came with the same level.
 func (b *markingBackend) askLevel(ctx context.Context) error {
-	at := b.tooLow.Load()
-	if b.inForce.Load() || (at != nil && time.Since(*at) < levelRetry) {
+	if b.inForce.Load() {
 		return nil
 	}
 	r, _, err := b.Follower.Invoke(ctx, &fsop.Op{Args: &fsop.CheckHandles{}})

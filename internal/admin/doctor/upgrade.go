@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"maps"
+	"net"
 	"net/netip"
 	"slices"
 
@@ -17,6 +18,19 @@ import (
 type Listener struct {
 	OnNetwork bool // it is not known to be on loopback
 	AnyPort   bool // its release takes calls from all ports by default
+
+	Addresses []string // of its host, as far as they are known; none on loopback
+}
+
+// hostAddresses returns those among some texts that are a host's addresses on a network.
+func hostAddresses(texts ...string) (addresses []string) {
+	for _, text := range texts {
+		a, err := netip.ParseAddr(text)
+		if err == nil && !a.IsLoopback() && !a.IsUnspecified() {
+			addresses = append(addresses, a.WithZone("").String())
+		}
+	}
+	return addresses
 }
 
 // reservedPortsRelease is the first that requires reserved ports by default.
@@ -28,12 +42,22 @@ func (s Report) Listeners(cluster *config.Cluster) map[string]Listener {
 	for i, r := range cluster.Replicas[:min(cluster.N(), len(s.Replicas))] {
 		rules := s.Replicas[i].Rules
 		earlier := s.Replicas[i].Up && (rules == nil || rules.Supported < uint32(fsop.RulesClosed))
-		all[cluster.FrontEndName(wire.ClientID(r.ID))] = Listener{exports.OnNetwork(r.NFS, r.Listen), earlier}
+		host, _, _ := net.SplitHostPort(r.NFS)
+		all[cluster.FrontEndName(wire.ClientID(r.ID))] = Listener{exports.OnNetwork(r.NFS, r.Listen), earlier, hostAddresses(host, r.Listen)}
 	}
 	releases := s.clientReleases(cluster.F())
 	for _, g := range s.gateways(cluster) {
 		addr, _ := netip.ParseAddrPort(g.NFS) // releases before 0.4 tell none
-		all[g.name] = Listener{!addr.Addr().IsLoopback(), transport.Earlier(releases[g.ID].number, reservedPortsRelease)}
+		l := Listener{OnNetwork: !addr.Addr().IsLoopback(), AnyPort: transport.Earlier(releases[g.ID].number, reservedPortsRelease)}
+		switch {
+		case g.Local && l.OnNetwork: // in a network namespace, whose link to its host has the usual size
+			l.Addresses = []string{netip.PrefixFrom(addr.Addr(), addr.Addr().BitLen()-2).Masked().String()}
+		case addr.Addr().IsUnspecified():
+			l.Addresses = hostAddresses(g.Host)
+		default:
+			l.Addresses = hostAddresses(addr.Addr().String())
+		}
+		all[g.name] = l
 	}
 	return all
 }

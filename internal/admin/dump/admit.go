@@ -53,8 +53,11 @@ func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config
 		return policy, nil
 	}
 	all := frontEndsOf(cluster)
-	if len(exports.Paths(policy)) == 1 {
-		policy = exports.Share(policy, all[:cluster.N()], networks, plan.Squash)
+	isServed := func(network string) bool {
+		return slices.ContainsFunc(all, func(f fsstate.FrontEnd) bool { return exports.Serves(policy, f, network) })
+	}
+	if len(exports.Paths(policy)) == 1 { // a network that the backup knows gets no more than it had
+		policy = exports.Share(policy, all[:cluster.N()], slices.DeleteFunc(slices.Clone(networks), isServed), plan.Squash)
 	}
 	if plan.Squash != "" {
 		policy = exports.Resquash(policy, all, networks, plan.Squash)
@@ -65,7 +68,7 @@ func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config
 		return policy, []string{"only gateways serve the files: the old replicas were not on a network, and the export policy may have relied on that"}
 	}
 	for _, network := range networks {
-		if !slices.ContainsFunc(all, func(f fsstate.FrontEnd) bool { return exports.Serves(policy, f, network) }) {
+		if !isServed(network) {
 			notes = append(notes, "WARNING: the backup's export policy has nothing for "+network+" of --nfs-clients; bfsd export-policy allow changes that")
 		}
 	}

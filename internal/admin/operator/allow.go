@@ -96,7 +96,7 @@ func (o *Operator) Gateways() (names []string, err error) {
 }
 
 // ShareGateways lets networks use all gateways as their own hosts may, with the squashing of a flag.
-// Where a gateway serves a network already, only the squashing changes.
+// Where a gateway serves a network already, only the squashing changes, and only by a flag.
 func (o *Operator) ShareGateways(networks []string, squash string) error {
 	names, err := o.Gateways()
 	if err != nil {
@@ -107,7 +107,10 @@ func (o *Operator) ShareGateways(networks []string, squash string) error {
 		return err
 	}
 	return o.changeExports(func(all []fsstate.Export) []fsstate.Export {
-		return exports.Share(exports.Resquash(all, ids, networks, squash), ids, networks, squash)
+		if squash != "" {
+			all = exports.Resquash(all, ids, networks, squash)
+		}
+		return exports.Share(all, ids, networks, squash)
 	})
 }
 

@@ -26,8 +26,13 @@ type Upgrade struct {
 	// Serving are the replicas that other hosts than their own may mount today.
 	Serving []string
 
-	order fsstate.PolicyOrder
+	order   fsstate.PolicyOrder
+	seen    *sightings // nil: nobody had to be looked for
+	interim string     // a network that is admitted only until the feature level has risen
 }
+
+// Audited reports whether the audit log would show a host that changes files.
+func (u *Upgrade) Audited() bool { return u.seen != nil && u.seen.audited }
 
 // Lockout is a front end at which hosts would lose rights.
 type Lockout struct {
@@ -63,7 +68,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 		return u, nil
 	}
 	decision := exports.Decision{FrontEnds: o.idsOf(homes)}
-	decision.Keep, err = o.keptHosts(before, keep)
+	decision.Keep, err = o.keptHosts(before, listeners, keep)
 	if err != nil {
 		return nil, err
 	}
@@ -73,20 +78,19 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 	}
 	u.order = fsstate.PolicyOrder{Replaces: policy.Version, Exports: after}
 	change := exports.Compare(before, after)
-	var seen map[fsstate.FrontEnd][]netip.Addr
 	for _, id := range decision.FrontEnds {
 		name := o.Cluster.FrontEndName(wire.ClientID(id))
 		listener, running := listeners[name]
 		l := Lockout{FrontEnd: name, Running: running, OwnHost: change.Loses(id, fsop.Loopback)}
 		// Nobody knows where a gateway that is down will listen.
 		if (listener.OnNetwork || !running) && change.Closes(id) {
-			if seen == nil {
-				seen, err = o.recentHosts()
+			if u.seen == nil {
+				u.seen, err = o.recentHosts()
 			}
 			if err != nil {
 				return nil, err
 			}
-			l.Hosts = hostNames(before, slices.DeleteFunc(seen[id], func(host netip.Addr) bool { return !change.Loses(id, host) }))
+			l.Hosts = hostNames(before, slices.DeleteFunc(slices.Clone(u.seen.hosts[id]), func(host netip.Addr) bool { return !change.Loses(id, host) }))
 			l.Unknown = running && keep[name] == nil
 		}
 		if l.InUse() || l.OwnHost {
@@ -96,8 +100,9 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 	return u, nil
 }
 
-// keptHosts converts the names of PlanUpgrade for exports.Decision.
-func (o *Operator) keptHosts(policy []fsstate.Export, keep map[string][]string) (map[fsstate.FrontEnd][]string, error) {
+// keptHosts converts the names of PlanUpgrade for exports.Decision. An own host is kept at its addresses,
+// too, because earlier releases and levels know it only by those.
+func (o *Operator) keptHosts(policy []fsstate.Export, listeners map[string]doctor.Listener, keep map[string][]string) (map[fsstate.FrontEnd][]string, error) {
 	kept := map[fsstate.FrontEnd][]string{}
 	for _, name := range slices.Sorted(maps.Keys(keep)) {
 		ids, err := o.frontEndIDs([]string{name})
@@ -107,7 +112,7 @@ func (o *Operator) keptHosts(policy []fsstate.Export, keep map[string][]string) 
 		for _, host := range slices.Compact(slices.Sorted(slices.Values(keep[name]))) {
 			entries := exports.Entries(policy, host)
 			if host == "" {
-				entries = fsop.OwnHost()
+				entries, err = exports.Networks(append(fsop.OwnHost(), listeners[name].Addresses...))
 			} else if entries == nil {
 				entries, err = exports.Networks([]string{host})
 			}
@@ -127,16 +132,22 @@ const (
 	recentHostsMax = 1024
 )
 
-// recentHosts returns the hosts on the network that the audit log and the lock table show, by front end.
-func (o *Operator) recentHosts() (map[fsstate.FrontEnd][]netip.Addr, error) {
-	seen := map[fsstate.FrontEnd][]netip.Addr{}
-	note := func(via fsstate.FrontEnd, machine string) {
-		host, err := netip.ParseAddr(machine)
-		host = host.Unmap()
-		if err == nil && !host.IsLoopback() && len(seen[via]) < recentHostsMax && !slices.Contains(seen[via], host) {
-			seen[via] = append(seen[via], host)
-		}
+// sightings are the hosts on the network that the audit log and the lock table show, by front end.
+type sightings struct {
+	hosts, roots map[fsstate.FrontEnd][]netip.Addr // roots have changed files as root
+	audited      bool
+}
+
+func note(seen map[fsstate.FrontEnd][]netip.Addr, via fsstate.FrontEnd, machine string) {
+	host, err := netip.ParseAddr(machine)
+	host = host.Unmap()
+	if err == nil && !host.IsLoopback() && len(seen[via]) < recentHostsMax && !slices.Contains(seen[via], host) {
+		seen[via] = append(seen[via], host)
 	}
+}
+
+func (o *Operator) recentHosts() (*sightings, error) {
+	seen := &sightings{hosts: map[fsstate.FrontEnd][]netip.Addr{}, roots: map[fsstate.FrontEnd][]netip.Addr{}}
 	head, err := invoke[*fsop.GetHistoryResult](o, &fsop.GetHistory{})
 	if err != nil {
 		return nil, err
@@ -144,9 +155,13 @@ func (o *Operator) recentHosts() (map[fsstate.FrontEnd][]netip.Addr, error) {
 	if head.Status != fsop.OK { // the feature level has no audit log, and no list of locks
 		return seen, nil
 	}
+	seen.audited = head.History.Settings.On
 	since := fsop.Time(time.Now().AddDate(0, 0, -recentDays).UnixNano())
 	_, err = audit.Search(o.Ask, audit.Query{Since: since, NoPaths: true, Wants: func(*audit.Entry) bool { return true }}, func(e *audit.Entry) error {
-		note(fsstate.FrontEnd(e.Source.ID), e.Machine)
+		note(seen.hosts, fsstate.FrontEnd(e.Source.ID), e.Machine)
+		if e.UID == 0 {
+			note(seen.roots, fsstate.FrontEnd(e.Source.ID), e.Machine)
+		}
 		return nil
 	})
 	if err != nil {
@@ -157,7 +172,7 @@ func (o *Operator) recentHosts() (map[fsstate.FrontEnd][]netip.Addr, error) {
 		return nil, fmt.Errorf("looking for client hosts with locks: %w", err)
 	}
 	for _, l := range locks {
-		note(l.Front, l.Machine)
+		note(seen.hosts, l.Front, l.Machine)
 	}
 	return seen, nil
 }

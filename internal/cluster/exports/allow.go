@@ -75,7 +75,8 @@ func overlap(a, b *fsstate.Export) bool {
 }
 
 // place makes an entry for one front end count as if it stood at an index. A policy has few entries,
-// so it joins another where that changes nobody's rights. The entries before the index keep theirs.
+// so it joins another where that changes nobody's rights. Later entries lose its callers, whose
+// old rights would otherwise return if somebody deleted it.
 func place(exports []fsstate.Export, at int, e fsstate.Export) []fsstate.Export {
 	f := e.FrontEnds[0]
 	out := slices.Clone(exports[:at])
@@ -83,6 +84,12 @@ func place(exports []fsstate.Export, at int, e fsstate.Export) []fsstate.Export 
 		if later.Path == e.Path && slices.Equal(later.Machines, e.Machines) && slices.Contains(later.FrontEnds, f) {
 			later.FrontEnds = withoutFrontEnd(later.FrontEnds, f)
 			if len(later.FrontEnds) == 0 {
+				continue
+			}
+		}
+		if later.Path == e.Path && slices.Equal(later.FrontEnds, e.FrontEnds) && len(later.Machines) > 0 && len(Certified([]fsstate.Export{e})) == 0 {
+			later.Machines = slices.DeleteFunc(slices.Clone(later.Machines), func(m string) bool { return slices.Contains(e.Machines, m) })
+			if len(later.Machines) == 0 {
 				continue
 			}
 		}
@@ -150,19 +157,22 @@ func Squashed(e fsstate.Export, flag string) fsstate.Export {
 	return e
 }
 
-// Serves reports whether some hosts of a network may use an export through a front end.
+// Serves reports whether some hosts of a network may use an export through a front end. Its own
+// host does not count.
 func Serves(exports []fsstate.Export, f fsstate.FrontEnd, network string) bool {
 	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
-		return serves(&e, f) && overlap(&e, &fsstate.Export{Machines: []string{network}})
+		return serves(&e, f) && !isOwnHost(e.Machines) && overlap(&e, &fsstate.Export{Machines: []string{network}})
 	})
 }
 
-// Share admits networks that some front ends do not serve yet. They get what each front end's own
-// host has, with the squashing of a flag.
+// Share admits networks that some front ends do not serve as a whole yet. They get what each front
+// end's own host has, with the squashing of a flag.
 func Share(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks []string, squash string) []fsstate.Export {
 	out := exports
 	for _, f := range frontEnds {
-		missing := slices.DeleteFunc(slices.Clone(networks), func(network string) bool { return Serves(exports, f, network) })
+		missing := slices.DeleteFunc(slices.Clone(networks), func(network string) bool {
+			return slices.ContainsFunc(Paths(exports), func(dir string) bool { return firstCovering(exports, dir, f, network) < len(exports) })
+		})
 		for _, dir := range Paths(exports) {
 			own := OwnRights(exports, f, dir)
 			if own == nil || len(missing) == 0 {
@@ -183,7 +193,7 @@ func Share(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks []st
 func Resquash(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks []string, squash string) []fsstate.Export {
 	out := exports
 	for _, f := range frontEnds {
-		for _, network := range networks {
+		for _, network := range withParts(exports, f, networks, squash) {
 			var current []fsstate.Export
 			for _, dir := range Paths(exports) {
 				i := firstCovering(exports, dir, f, network)
@@ -198,6 +208,47 @@ func Resquash(exports []fsstate.Export, frontEnds []fsstate.FrontEnd, networks [
 			for _, e := range current {
 				out = Allow(out, forCallers(Squashed(e, squash), f, []string{network}))
 			}
+		}
+	}
+	return out
+}
+
+// withParts returns networks, and then the smaller ones in them that a front end's entries name. A flag
+// that squashes is for those, too, but one that gives root's rights is not.
+func withParts(exports []fsstate.Export, f fsstate.FrontEnd, networks []string, squash string) []string {
+	all := slices.Clone(networks)
+	for _, e := range exports {
+		if squash == config.SquashNone || !serves(&e, f) {
+			continue
+		}
+		for _, m := range fsop.Machines(e.Machines) {
+			isPart := m.IsNetwork() && slices.Contains(common(m.Entries, networks), m.Name)
+			if isPart && !slices.Contains(all, m.Name) && !slices.Contains(fsop.OwnHost(), m.Name) {
+				all = append(all, m.Name)
+			}
+		}
+	}
+	return all
+}
+
+// Restore returns exports in which a host has at a front end what it had by earlier ones.
+func Restore(exports, earlier []fsstate.Export, f fsstate.FrontEnd, host netip.Addr) []fsstate.Export {
+	p := newPolicy(earlier)
+	for _, dir := range Paths(earlier) {
+		if had := p.applying(dir, f, host); had != nil {
+			exports = Allow(exports, forCallers(*had, f, []string{netip.PrefixFrom(host, host.BitLen()).String()}))
+		}
+	}
+	return exports
+}
+
+// WithoutNetwork returns exports that do not name a network. Each of its directories must have other entries.
+func WithoutNetwork(exports []fsstate.Export, network string) (out []fsstate.Export) {
+	for _, e := range exports {
+		named := slices.Contains(e.Machines, network)
+		e.Machines = slices.DeleteFunc(slices.Clone(e.Machines), func(m string) bool { return m == network })
+		if !named || len(e.Machines) > 0 {
+			out = append(out, e)
 		}
 	}
 	return out

@@ -123,7 +123,7 @@ func TestANewGatewayGetsNoMoreThanItsCommandNames(t *testing.T) {
 			case has == nil:
 				return unless(!own || !slices.Contains(g.Dirs, c.dir), "lacks a named directory")
 			case c.host == someMachine.Key && onlyCertified(has):
-				return unless(sameRights(had, has), "has got a certified machine")
+				return unless(givesNoMore(has, had), "has got a certified machine")
 			case has.Squash == fsstate.SquashNone && g.Squash != "none", g.ReadOnly && !has.ReadOnly:
 				return "ignores a flag"
 			case own && slices.Contains(g.Dirs, Above(after, c.dir)), g.Like != 0, had != nil:

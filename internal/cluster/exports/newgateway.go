@@ -83,6 +83,22 @@ func leastOwnRights(exports []fsstate.Export, gateways []fsstate.FrontEnd, dir s
 	return nil
 }
 
+// SpellOut returns exports whose entries for all front ends name those of today instead. A command
+// that names a new gateway's directories needs that, or the gateway would get the others, too.
+func SpellOut(exports []fsstate.Export, frontEnds []fsstate.FrontEnd) (out []fsstate.Export) {
+	for _, e := range exports {
+		if len(e.FrontEnds) > 0 {
+			out = append(out, e)
+			continue
+		}
+		for some := range slices.Chunk(frontEnds, fsstate.ExportListMax) {
+			e.FrontEnds = some
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
 // Former returns the gateways that exports name, but that are not among the members. The exports keep
 // the last one that was removed, so that the next has a peer.
 func Former(exports []fsstate.Export, members []fsstate.FrontEnd) []fsstate.FrontEnd {

@@ -260,11 +260,6 @@ func admissionAdvice(o *obedient) {
 	want(true, "after the logged command")
 
 	o.do(ownHost)
-	want(false, "with the first policy")
-	o.source().command("bfsd export-policy allow --front-end --nfs-clients").with("%s", "cluster.toml", "GATEWAY", "gateway", "NETWORK", hub).obey()
-	want(true, "after the command of bfsd up")
-
-	o.do(ownHost)
 	o.source().command("bfsd export-policy allow").and("--front-end gateway --nfs-clients " + hub).obey()
 	want(true, "after the command of a restore")
 
