@@ -18,8 +18,14 @@ import (
 )
 
 // StartUp runs bfsd up with its data in dir, and returns the gateway's address. Without more flags,
-// the cluster is the one that a user gets.
+// the cluster is the one that a user gets, who shares it with the site's guests.
 func StartUp(s *Site, dir string, more ...string) (up *Server, addr string) {
+	s.T.Helper()
+	return StartUpUnshared(s, dir, append(s.ForGuests(), more...)...)
+}
+
+// StartUpUnshared is StartUp that admits no guests.
+func StartUpUnshared(s *Site, dir string, more ...string) (up *Server, addr string) {
 	s.T.Helper()
 	port := s.NFSPort()
 	page := s.Addr(port + 49) // another test may take the default one at the same moment
@@ -123,4 +129,12 @@ func (s *Site) SetExports(dir, policy string) {
 	s.T.Helper()
 	file := kit.Write(s.T, filepath.Join(s.T.TempDir(), "policy.toml"), policy, 0o600)
 	s.Run("export-policy", "set", "--config", filepath.Join(dir, "cluster.toml"), file)
+}
+
+// ReplaceExports is SetExports for entries that replace the policy in force, whatever its version.
+func (s *Site) ReplaceExports(dir, entries string) {
+	s.T.Helper()
+	shown := s.Run("export-policy", "show", "--config", filepath.Join(dir, "cluster.toml"))
+	version, _, _ := strings.Cut(shown, "[[export]]")
+	s.SetExports(dir, version+entries)
 }

@@ -2,6 +2,9 @@ package harness
 
 import (
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"bfsd/internal/test/kernelclient"
@@ -15,6 +18,25 @@ func (s *Site) Guest() *kernelclient.Guest {
 	s.T.Cleanup(func() { Must(s.T, g.Close()) })
 	return g
 }
+
+// ForGuests returns the flags with which a command admits the site's guests, also as root. A site on
+// loopback needs none.
+func (s *Site) ForGuests() []string {
+	if s.Network == nil {
+		return nil
+	}
+	return []string{"--nfs-clients", kernelclient.Subnet, "--squash", "none"}
+}
+
+// Admit lets the guests of a private network use / at some front ends of a cluster that runs.
+func (s *Site) Admit(dir string, frontEnds ...string) {
+	s.T.Helper()
+	command := []string{"export-policy", "allow", "--config", filepath.Join(dir, "cluster.toml"), "--export", "/", "--front-end", strings.Join(frontEnds, ",")}
+	s.Run(slices.Concat(command, s.ForGuests())...)
+}
+
+// Guests is the line of an [[export]] that is for the guests.
+const Guests = "machines = ['" + kernelclient.Subnet + "']\n"
 
 // Mount mounts the server at port by NFS version 4.2, as users do.
 func (s *Site) Mount(guest *kernelclient.Guest, port int) string { return s.MountBy(4, guest, port) }

@@ -167,7 +167,7 @@ func (g *Guest) Address() string {
 	if g.options.Kind == Native {
 		return Address
 	}
-	return strings.TrimSuffix(guestSubnet, "0/24") + strconv.Itoa(g.number)
+	return strings.TrimSuffix(Subnet, "0/24") + strconv.Itoa(g.number)
 }
 
 // Kind returns the kernel whose NFS client the guest uses.

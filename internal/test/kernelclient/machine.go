@@ -15,7 +15,7 @@ import (
 // the way to them is.
 const receiveBuffers = "4096 131072 262144"
 
-const netmask = "255.255.255.0" // of guestSubnet
+const netmask = "255.255.255.0" // of Subnet
 
 // prepare sets up the guest: fresh file systems where programs write, a new /proc and, for a kernel of its own, the
 // network.

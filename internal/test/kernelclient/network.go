@@ -20,8 +20,10 @@ import (
 // Address is the address of a Network's bridge, where its servers listen. All Networks use the same one, as they are isolated.
 const Address = "10.99.0.1"
 
+// Subnet has Address and all guests. An export policy must name it to admit them.
+const Subnet = "10.99.0.0/24"
+
 const (
-	guestSubnet   = "10.99.0.0/24"
 	guestsMax     = 200 // addresses .2 to .201 of the subnet; the rest is for other machines
 	scratchPrefix = "kernelclient-"
 )
