@@ -27,7 +27,15 @@ func (b *benchmark) addGateways(ctx context.Context, s *server, t trial) error {
 }
 
 func (b *benchmark) addGateway(ctx context.Context, s *server, name string, port int) error {
-	if err := s.Run(ctx, "gateway", "add", name, "--config", s.Config()); err != nil {
+	closed, err := s.isClosed(ctx)
+	if err != nil {
+		return err
+	}
+	add := []string{"gateway", "add", name, "--config", s.Config()}
+	if closed {
+		add = append(add, "--export", "/", "--export", "/"+homeDir, "--squash", "none")
+	}
+	if err := s.Run(ctx, add...); err != nil {
 		return err
 	}
 	c, err := config.Load(s.Config())

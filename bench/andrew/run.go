@@ -183,6 +183,9 @@ func (b *benchmark) attach(ctx context.Context, o *observation, t trial) (s sess
 	if err := b.addGateways(ctx, srv, t); err != nil {
 		return nil, nil, nil, errors.Join(err, srv.stop())
 	}
+	if err := srv.admitGuests(ctx, t); err != nil {
+		return nil, nil, nil, errors.Join(fmt.Errorf("admit the clients of %s: %w", srv.name, err), srv.stop())
+	}
 	if o.Client == clientKernel {
 		o.Kernel = string(b.kernels[0].Kind())
 	}

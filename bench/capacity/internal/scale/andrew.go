@@ -53,7 +53,10 @@ func (c *cluster) boot(ctx context.Context) (err error) {
 		return err
 	}
 	c.guest, err = c.network.StartGuest(ctx, kernelclient.GuestOptions{MemoryMiB: 512, Modules: []string{"nfsv4"}})
-	return err
+	if err != nil {
+		return err
+	}
+	return c.run(ctx, "export-policy", "allow", "--front-end", "gateway", "--nfs-clients", c.guest.Address(), "--squash", "none")
 }
 
 func (c *cluster) runAndrew(ctx context.Context) error { return c.callMounted(ctx, handlerRun) }
