@@ -3,9 +3,7 @@ package conformance
 import (
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"bfsd/internal/test/harness"
@@ -40,20 +38,16 @@ func readOnlyOpens() []Case {
 // local file system.
 func (c *client) checkReadOnlyExport(t *testing.T, dir string, own int) {
 	s := harness.Site{T: t, Network: c.network}
-	shown := s.Run("export-policy", "show", "--config", filepath.Join(dir, "cluster.toml"))
-	version, _, found := strings.Cut(shown, "[[export]]")
-	if !found {
-		t.Fatalf("the policy exports nothing:\n%s", shown)
-	}
-	s.SetExports(dir, version+`
+	s.ReplaceExports(dir, `
 [[export]]
 path = "/"
 read_only = true
 front_ends = ["replica-2"]
-
+`+harness.Guests+`
 [[export]]
 path = "/"
-`)
+front_ends = ["gateway", "second"]
+`+harness.Guests)
 
 	ro := c.forgetful()
 	ro.mount = ro.mountServer("nosharecache") + "/read-only"

@@ -24,6 +24,7 @@ import (
 	"bfsd/internal/core/refusal"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/testcert"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
@@ -36,6 +37,8 @@ type administered struct {
 	*changing
 	own   testcert.Cert  // the other authority
 	roots *x509.CertPool // what the machines have trusted from the start
+
+	anybody *netlab.Host // has no certificate. The hub would take the site for its own host.
 }
 
 // accessFacts say what clients can do, as far as they can do anything.
@@ -54,13 +57,16 @@ var administeredDirs = []string{"/home", "/home/ann", "/home/bob", "/public", "/
 
 const (
 	spareHost    = "192.0.2.1" // a second address in the site's namespace
-	publicExport = "[[export]]\npath = '/public'\nread_only = true\nfront_ends = ['hub']\n"
+	publicExport = "[[export]]\npath = '/public'\nread_only = true\nfront_ends = ['hub']\n" + forEverybody
+	forEverybody = "machines = ['0.0.0.0/0', '::/0']\n"
 )
 
 func newAdministered(t *testing.T) *administered {
 	c := &administered{changing: newChanging(newCluster(harness.NewSite(t))), own: testcert.Authority(t), roots: x509.NewCertPool()}
 	kit.Output(t, c.Program(t.Context(), "ip", "address", "add", spareHost, "dev", "lo"))
 	c.init("--gateways", "gateway,hub")
+	c.addLab()
+	c.anybody = c.hostAt(c.machines(1))
 	harness.CheckpointFrequently(t, c.dir)
 	c.startMembers()
 	c.startHub()
@@ -68,13 +74,13 @@ func newAdministered(t *testing.T) *administered {
 	for _, dir := range administeredDirs {
 		above, err := client.Mount(t.Context(), filepath.Dir(dir))
 		c.must(err)
-		_, err = client.Mkdir(t.Context(), above, filepath.Base(dir), nfs3.Sattr{})
+		_, err = client.Mkdir(t.Context(), above, filepath.Base(dir), forAllUsers)
 		c.must(err)
 	}
 	c.must(os.Mkdir(filepath.Dir(c.machineFiles("own")), 0o700))
 	c.own.Issue(t, "own", 24*time.Hour).Write(t, c.machineFiles("own"))
 	for _, line := range []string{
-		"export-policy close --front-end hub", "tls enable hub files.example",
+		"tls enable hub files.example",
 		"machine add desk --export /home", "machine add lap --export /secret", "machine remove lap",
 		"machine add own --export /home --read-only --certificate " + c.machineFiles("own") + ".crt",
 		"tls enable replica-3 files.example", "machine add direct --export /secret --via replica-3",
@@ -119,12 +125,14 @@ func (c *administered) trustOwnAuthority() {
 func (c *administered) connect(addr, machine string) *tls.Conn {
 	c.T.Helper()
 	ctx, options := kit.Within(c.T, harness.Patience), &tls.Config{RootCAs: c.roots, ServerName: "files.example"}
+	dial := c.anybody.Dial
 	if machine != "anybody" {
+		dial = c.Dial
 		own, err := tls.LoadX509KeyPair(c.machineFiles(machine)+".crt", c.machineFiles(machine)+".key")
 		c.must(err)
 		options.Certificates = []tls.Certificate{own}
 	}
-	nc, err := c.Dial(ctx, addr)
+	nc, err := dial(ctx, addr)
 	c.must(err)
 	conn, err := rpc.StartTLS(ctx, nc, nfs3.Program, nfs3.Version, options)
 	if errors.Is(err, io.EOF) {
@@ -248,7 +256,8 @@ func (c *administered) restoreBackup() string {
 		c.members[r.Peer].Kill()
 	}
 	c.dir = filepath.Join(c.T.TempDir(), "restored")
-	said := c.Run(append([]string{"backup", "restore", archive, "--gateways", "hub,third"}, c.Placement(c.dir)...)...)
+	restore := []string{"backup", "restore", archive, "--gateways", "hub,third", "--machines", "lap,own,direct", "--nfs-clients", c.anybody.Address.String()}
+	said := c.Run(append(restore, c.Placement(c.dir)...)...)
 	kit.Output(c.T, exec.Command("cp", "-a", authority, c.authority()))
 	kit.Output(c.T, exec.Command("cp", append([]string{"-a", "-t", c.dir}, machines...)...))
 	for _, r := range c.file().Replicas {

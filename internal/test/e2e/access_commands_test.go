@@ -45,7 +45,7 @@ var accessCommands = []accessCommand{
 		// The new entry opens /secret at the hub, unless the command takes the hub out of it.
 		name: "export-policy restrict", says: []string{"for /secret, serves only replica-0"}, again: restrictLastEntry,
 		do: func(c *administered) string {
-			editPolicy(`\z`, "\n[[export]]\npath = '/secret'\nfront_ends = ['hub', 'replica-0']\n")(c)
+			editPolicy(`\z`, "\n[[export]]\npath = '/secret'\nfront_ends = ['hub', 'replica-0']\n"+forEverybody)(c)
 			return restrictLastEntry(c)
 		},
 	},
@@ -53,6 +53,16 @@ var accessCommands = []accessCommand{
 		name: "export-policy close", do: typed("export-policy close --front-end hub"), says: []string{"is in force"},
 		changes: accessFacts{"anybody /public": "", "lap /public": "", "desk /public": "", "own /public": ""},
 		undo:    editPolicy(`\z`, "\n"+publicExport),
+	},
+	{
+		name: "export-policy allow", says: []string{"hub may read /secret", "root acts as user 65534"},
+		do: func(c *administered) string {
+			return c.bfsd("export-policy allow --front-end hub --export /secret --read-only --nfs-clients", c.anybody.Address.String())
+		},
+		changes: accessFacts{"anybody /secret": "reads"},
+		undo: func(c *administered) string {
+			return editPolicy(`\[\[export\]\]\n(\w.*\n)*machines = \['`+c.anybody.Address.String()+`.*`, "")(c)
+		},
 	},
 	{
 		name: "tls enable", do: typed("tls enable hub nas.example"), says: []string{"nas.example, files.example", `still trusts the CA "an authority"`},
@@ -135,7 +145,7 @@ var accessCommands = []accessCommand{
 		name: "member replace", do: changeMembers("replace 3 --host " + spareHost),
 		changes: accessFacts{"TLS of replica-3": "waits"},
 	},
-	{name: "backup restore", do: (*administered).restoreBackup, says: []string{"revoked since", "lap", "own"}},
+	{name: "backup restore", do: (*administered).restoreBackup, says: []string{"do not name them", "0.0.0.0/0"}},
 }
 
 // otherCommands change no key, certificate or policy of a cluster that exists.
@@ -143,7 +153,8 @@ var otherCommands = []string{
 	"up", "replica", "gateway run", "gateway list", "status", "doctor", "wait", "fsck", "version", "backup create", "backup verify", "mirror", "resize",
 	"snapshot list", "snapshot create", "snapshot diff", "snapshot restore", "snapshot keep", "snapshot delete", "snapshot schedule", "snapshot directory",
 	"audit log", "audit policy", "lock list", "put", "export-policy convert", "export-policy show", "quota show", "quota snapshots", "member list", "key show", "bench", "plain", "sim",
-	"deploy", "du", "top", "completion", "machine list", "operator list",
+	"deploy", "du", "top", "completion", "machine list", "operator list", "handles renew",
+	"export-policy upgrade",                      // only for a cluster of an earlier release: see TestAnUpgradeClosesAGatewayAndKeepsItsMounts
 	"set-aside", "rescue begin", "rescue finish", // a rescue takes effect by restarts: see TestThePageOfRecovery in ../deploy
 }
 

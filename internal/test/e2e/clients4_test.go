@@ -37,7 +37,7 @@ func secondKernel() kernelclient.Kind { return tier.Stretch(kernelclient.UML, ke
 // ownMachines starts a cluster, a machine with Linux 6.1, and a second one. The gateway "spare" has no process.
 func ownMachines(t *testing.T, second kernelclient.Kind) (*cluster, [2]*ownMachine) {
 	t.Helper()
-	c := newLab(t, 4).init("--gateways", "site,a,b,spare", mountable).start()
+	c := newLab(t, 4).init("--gateways", "site,a,b,spare").start().mountable()
 	var machines [2]*ownMachine
 	for i, kind := range []kernelclient.Kind{kernelclient.UML, second} {
 		g, binary := machineOf(t, c.Site, kind)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,7 +15,10 @@ import (
 	"testing"
 
 	"bfsd/internal/base/goruntime"
+	"bfsd/internal/cluster/exports"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/testbin"
@@ -40,9 +44,6 @@ type cluster struct {
 	lab   *netlab.Lab    // nil: the replicas run at the site
 	hosts []*netlab.Host // by replica
 }
-
-// mountable is the flag of init that lets guests mount the replicas' own front ends.
-const mountable = "--nfs-clients=0.0.0.0/0"
 
 func newCluster(s *harness.Site) *cluster {
 	return &cluster{
@@ -85,7 +86,7 @@ func (c *cluster) init(flags ...string) *cluster {
 }
 
 // start runs the replicas with these flags, and the first gateway. It returns once all replicas
-// are linked to each other.
+// are linked to each other. If the gateway is on a network, guests may mount all gateways.
 func (c *cluster) start(flags ...string) *cluster {
 	c.T.Helper()
 	c.flags = flags
@@ -96,8 +97,40 @@ func (c *cluster) start(flags ...string) *cluster {
 		return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Peers != len(all)-1 })
 	})
 	c.wait()
+	isOpen := fsop.Rules(c.file().Rules) < fsop.RulesClosed // an earlier release has made it
+	if !isOpen && !netip.MustParseAddrPort(c.nfs).Addr().IsLoopback() {
+		c.Admit(c.dir, c.gateways()...)
+	}
 	c.startGateway(config.FirstGateway)
 	return c
+}
+
+// mountable lets guests mount the own front ends of replicas that run.
+func (c *cluster) mountable() *cluster {
+	c.T.Helper()
+	c.Admit(c.dir, exports.ReplicaNames(c.file().N())...)
+	return c
+}
+
+// gateways returns the names of those in cluster.toml.
+func (c *cluster) gateways() (names []string) {
+	for _, client := range c.file().Clients {
+		if client.IsGateway() {
+			names = append(names, client.Name)
+		}
+	}
+	return names
+}
+
+// keepGuests gives the operator's decision on the export policy of an earlier release, without which
+// the feature level does not reach fsop.RulesClosed. The site and its guests keep what they have.
+func (c *cluster) keepGuests() {
+	c.T.Helper()
+	var flags []string
+	for _, name := range slices.Concat(c.gateways(), exports.ReplicaNames(c.file().N())) {
+		flags = append(flags, "--keep-hosts", name+"="+kernelclient.Subnet)
+	}
+	c.bfsd("export-policy upgrade", flags...)
 }
 
 // server prepares a process on a host of the lab, or with nil at the site.

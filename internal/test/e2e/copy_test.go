@@ -52,6 +52,7 @@ func copyThroughMount(t *testing.T, version int, trees string) {
 	}
 
 	// A replica's own front end serves the same files with the same handles.
+	s.Admit(dir, "replica-2")
 	own := harness.ReplicaNFSPort(t, dir, 2)
 	mnt = s.MountBy(version, g, own)
 	harness.RunScript(t, g, fmt.Sprintf("cd %s; diff -r --no-dereference net/http %s/net/http; echo through replica 2 > %s/own", src, mnt, mnt))

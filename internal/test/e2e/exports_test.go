@@ -40,7 +40,8 @@ func mountExports(t *testing.T, version int) {
 		kit.Must(t, err)
 	}
 	g := s.Guest()
-	s.SetExports(dir, fmt.Sprintf("version = 0\n[[export]]\npath = \"/home\"\nsquash = \"root\"\n[[export]]\npath = \"/pub\"\nread_only = true\nmachines = [%q]\n", g.Address()))
+	const homeEntry, pubEntry = "[[export]]\npath = '/home'\nfront_ends = ['gateway']\n", "[[export]]\npath = '/pub'\nfront_ends = ['gateway']\n"
+	s.ReplaceExports(dir, homeEntry+harness.Guests+"squash = 'root'\n"+pubEntry+fmt.Sprintf("read_only = true\nmachines = [%q]\n", g.Address()))
 	if _, err := g.Mount(ctx, kernelclient.MountOptions{Server: s.Host(), Port: harness.Port, Version: 3}); err == nil { // version 4 has a pseudo root
 		t.Error("the root was mounted, which is not exported")
 	}
@@ -69,7 +70,7 @@ mkdir %[1]s/d; mv %[1]s/made %[1]s/d/; cat %[1]s/d/made
 		}
 	}
 	// Change it while it is mounted. The client caches the first file's attributes for a while.
-	s.SetExports(dir, "version = 1\n[[export]]\npath = \"/home\"\n[[export]]\npath = \"/pub\"\n")
+	s.ReplaceExports(dir, homeEntry+harness.Guests+pubEntry+harness.Guests)
 	harness.RunScript(t, g, fmt.Sprintf("echo now > %[2]s/new; cat %[1]s/second >/dev/null", home, pub))
 	s.AwaitEqualRoots(dir)
 }

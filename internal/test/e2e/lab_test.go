@@ -25,12 +25,18 @@ const firstHostAddress = 210
 func newLab(t *testing.T, hosts int) *cluster {
 	t.Helper()
 	c := newCluster(harness.NewSite(t))
-	var err error
-	c.lab, err = netlab.On(t.Context(), c.Network.Namespace(), kernelclient.Bridge, netip.MustParsePrefix(c.Host()+"/24"))
-	c.must(err)
-	t.Cleanup(func() { c.must(c.lab.Close()) })
+	c.addLab()
 	c.machines(hosts)
 	return c
+}
+
+// addLab makes the site the hub of a lab without hosts.
+func (c *cluster) addLab() {
+	c.T.Helper()
+	var err error
+	c.lab, err = netlab.On(c.T.Context(), c.Network.Namespace(), kernelclient.Bridge, netip.MustParsePrefix(c.Host()+"/24"))
+	c.must(err)
+	c.T.Cleanup(func() { c.must(c.lab.Close()) })
 }
 
 // machines adds hosts to the lab, and returns them as the value of --hosts.

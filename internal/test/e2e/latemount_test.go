@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -35,6 +36,9 @@ func TestAMountWaitsForReplicasThatStartLate(t *testing.T) {
 	options := strings.ReplaceAll(setting("Options", ""), "12049", strconv.Itoa(harness.Port))
 
 	c := newCluster(harness.NewSite(t)).init()
+	c.edit(func(file *config.Cluster) { // no command works before the replicas run
+		file.Exports = []config.Export{{Path: "/", FrontEnds: c.gateways(), Machines: []string{kernelclient.Subnet}}}
+	})
 	c.startGateway(config.FirstGateway)
 	guest := c.Guest()
 	mount := startLoad(c.Site, guest, `mkdir /mnt/late; echo

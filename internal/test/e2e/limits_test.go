@@ -35,7 +35,7 @@ func TestJobsThatRanOutOfSpaceCanBeCompleted(t *testing.T) {
 	}
 	root := mount("/")
 	harness.RunScript(t, g, "mkdir -m 777 /mnt/local "+root+"/other; cat >/mnt/jobs <<'END'\n"+limitJobs+"END")
-	c.SetExports(c.dir, "version = 0\n[[export]]\npath = \"/\"\n[[export]]\npath = \"/other\"\n")
+	c.ReplaceExports(c.dir, "[[export]]\npath = '/'\n"+harness.Guests+"[[export]]\npath = '/other'\n"+harness.Guests)
 	other, view := mount("/other"), mount("/")
 	c.bfsd("quota set --user 1000 --bytes 50MiB")
 

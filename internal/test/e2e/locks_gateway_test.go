@@ -23,7 +23,7 @@ func TestLocksThroughAGatewayOnTheSameMachine(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	lockable(t)
-	c := newLab(t, 4).init(mountable).start("--rpcbind", "serve")
+	c := newLab(t, 4).init().start("--rpcbind", "serve").mountable()
 	binary := testbin.Bfsd(t)
 	a, b := lockGuest(c.Site, "veth"), lockGuest(c.Site).use(c, 0)
 	begin := func() {

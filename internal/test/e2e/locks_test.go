@@ -221,14 +221,14 @@ func TestLocksOfTwoMachinesExcludeEachOther(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
 	lockable(t)
-	testLocks(t, newLab(t, 4).init(mountable).start("--rpcbind", "serve"), 3)
+	testLocks(t, newLab(t, 4).init().start("--rpcbind", "serve").mountable(), 3)
 }
 
 // TestLocksByVersion4NeedNoOtherService is the same by NFS version 4, without rpcbind and rpc.statd.
 func TestLocksByVersion4NeedNoOtherService(t *testing.T) {
 	tier.Long(t)
 	takeTurn(t)
-	testLocks(t, newLab(t, 4).init(mountable).start(), 4)
+	testLocks(t, newLab(t, 4).init().start().mountable(), 4)
 }
 
 func testLocks(t *testing.T, c *cluster, version int) {

@@ -37,6 +37,7 @@ func TestAChangeOfReplicasStopsBeforeItHarmsUsers(t *testing.T) {
 	c := newChanging(newLab(t, 4).init("--gateways", "desk", "--max-bytes", "1GiB"))
 	harness.CheckpointFrequently(t, c.dir)
 	c.startMembers()
+	c.Admit(c.dir, "desk")
 	desk := c.machines(1)
 	c.Launch(c.server(c.hostAt(desk), "gateway", "--config", c.config(), "--key", harness.KeyPath(c.dir, config.FirstGateway), "--nfs", desk+":12049")).AwaitReady()
 	write := func(name string, size int) {

@@ -159,7 +159,7 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 	c := newChanging(newLab(t, 0))
 	c.liars = map[string]bool{"5": true, "6": true}
 	onLoopback := fmt.Sprint("--nfs=127.0.0.1:", harness.Port)
-	up, _ := harness.StartUp(c.Site, c.dir, onLoopback)
+	up, _ := harness.StartUpUnshared(c.Site, c.dir, onLoopback)
 	c.forwardToLoopback()
 	user, rival := lockGuestOf(c.Site, 4), lockGuestOf(c.Site, 4)
 	for _, l := range []*lockClient{user, rival} {
@@ -218,7 +218,7 @@ func TestTheReplicasChangeUnderAKernelMount(t *testing.T) {
 	granted(t, rival.later(t, lock))
 	rival.free(t, lock.Kind, lock.File)
 	up.Stop()
-	harness.StartUp(c.Site, c.dir, onLoopback) // now only a gateway
+	harness.StartUpUnshared(c.Site, c.dir, onLoopback) // now only a gateway
 	for _, name := range snapshots {
 		harness.RunScript(t, rival.Guest, fmt.Sprintf("grep -x %s %s/.snapshot/%[1]s/note", name, rival.mnt))
 	}

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -200,7 +201,7 @@ func (m *mirrored) replacesTheCluster() {
 			m.there(0, line)
 			continue
 		}
-		up := m.server(nil, append(strings.Fields(line), "--nfs", m.Addr(port))...) // where the guest reaches it
+		up := m.server(nil, slices.Concat(strings.Fields(line), []string{"--nfs", m.Addr(port)}, m.ForGuests())...) // where the guest reaches it
 		up.Dir, imported = m.home, filepath.Join(strings.TrimPrefix(line, "up --dir "), "cluster.toml")
 		m.Launch(up).AwaitReady()
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
@@ -119,7 +120,9 @@ sed -i s/a/b/ .bashrc; echo more | tee -a build lists/f f carol/late`)
 
 	m.runGateway("gateway-101/key", 12149)
 	m.runGateway("gateway-102/key", 12249)
-	after := m.rights("127.0.0.1 12149 12149", "127.0.0.1 12249 12249", "10.98.0.3 12149 12149")
+	stranger := mover{m.cluster, m.Guest()} // a gateway takes every address of its machine for its own host
+	harness.RunScript(t, stranger.guest, "mkdir /mnt/cluster")
+	after := m.rights("127.0.0.1 12149 12149", "127.0.0.1 12249 12249") + stranger.rights(m.guest.Address()+" 12149 12149")
 	if after != before {
 		t.Errorf("the rights were\n%sand are\n%s", before, after)
 	}
@@ -129,7 +132,7 @@ sed -i s/a/b/ .bashrc; echo more | tee -a build lists/f f carol/late`)
 
 // goBack compares the copy with the disk, changes both, and follows the page back.
 func (m mover) goBack(page movingPage) {
-	key := printedKey.FindString(m.sh("bfsd gateway add back"))
+	key := printedKey.FindString(m.sh("bfsd gateway add back --export / --squash none"))
 	m.entries(page.backEntry + forCarol(page.backEntry))
 	m.sh("bfsd export-policy show | sed '/^version/r /mnt/entries' >policy.toml; bfsd export-policy set policy.toml")
 	m.runGateway(key, 12049)
@@ -150,7 +153,7 @@ cd replaced.*; stat -c %a .; cat thesis carol/new private/key; cd ..; rm -r repl
 
 // putFromMounts copies knfsd's first export by NFS 4.2 and 3, whose clients cache for an hour.
 func (m mover) putFromMounts() {
-	put := "bfsd put --key " + printedKey.FindString(m.sh("bfsd gateway add again"))
+	put := "bfsd put --key " + printedKey.FindString(m.sh("bfsd gateway add again --export / --squash none"))
 	m.sh(fmt.Sprintf(`cd /mnt; mkdir old3 old4 disk/small; mount --bind disk/small /run/export; exportfs -f; cd disk/small
 echo | tee tagged grows listed; setfattr -n user.tag -v blue . tagged grows; setfacl -m u:1001:r listed
 mount -t nfs -o vers=4.2,actimeo=3600 %[1]s:/ /mnt/old4

@@ -64,7 +64,7 @@ func (b *switchboard) connect(client net.Conn) {
 	b.mu.Lock()
 	address := b.server
 	b.mu.Unlock()
-	server, err := siteDialer{b.site}.DialContext(b.site.T.Context(), "tcp", address)
+	server, err := b.site.Dial(b.site.T.Context(), address)
 	if err != nil {
 		return // the client tries again
 	}
@@ -158,7 +158,7 @@ func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
 	tier.Check(t)
 	takeTurn(t)
 	const port, replica = 12345, 1
-	c := newLab(t, 4).init(mountable).start()
+	c := newLab(t, 4).init().start().mountable()
 	gateway, startGateway := c.nfs, func() { c.startGateway(config.FirstGateway) }
 	board := newSwitchboard(c.Site, port, gateway)
 	a, b := lockGuestOf(c.Site, 4), lockGuestOf(c.Site, 4).use(c, 2)

@@ -106,7 +106,7 @@ func TestAPartitionIsSurvived(t *testing.T) {
 }
 
 func (p partition) test(t *testing.T) {
-	c := newLab(t, p.replicas).init(mountable).start()
+	c := newLab(t, p.replicas).init().start().mountable()
 	guest := c.Guest()
 	mnt := c.Mount(guest, harness.Port)
 	work := startCopies(c.Site, guest, mnt, tier.Stretch("errors", "go/ast"), "loud", rest())

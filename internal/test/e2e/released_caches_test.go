@@ -65,6 +65,7 @@ func gatewaysKeepCaching(t *testing.T, commit string) {
 			says(t, c.exits(1, "du"), "upgrade the others first")
 		}
 	}
+	c.keepGuests()
 	c.awaitNewestLevel()
 	share("after")
 

@@ -20,12 +20,6 @@ import (
 	"bfsd/replica/config"
 )
 
-// reachLevelOfRenewal takes an upgraded cluster to the feature level at which handles can be renewed.
-func (c *cluster) reachLevelOfRenewal() {
-	c.T.Helper()
-	c.awaitNewestLevel()
-}
-
 // computedHandle derives the handle of /hello.txt from cluster.toml, as release 0.1 did.
 func (c *cluster) computedHandle(client *nfsclient.Client, root nfs3.FH) nfs3.FH {
 	c.T.Helper()
@@ -84,7 +78,8 @@ func renewBehindGateway(t *testing.T, commit string) {
 	r, c := storedBy(t, firstRelease), newCluster(harness.NewSite(t))
 	copyReleased(t, r.dir, c.dir, c.Host())
 	c.start()
-	c.reachLevelOfRenewal()
+	c.keepGuests()
+	c.awaitNewestLevel()
 	if commit != "" {
 		c.gateway.Stop()
 		c.program = testbin.Commit(t, commit)

@@ -293,7 +293,6 @@ func compareMachines(t *testing.T, c *cluster) {
 		policy += "\n[[export]]\npath = '/docs'\nfront_ends = ['second']\nmachines = ['desk']\n"
 		c.bfsd("export-policy set", kit.Write(t, filepath.Join(t.TempDir(), "policy.toml"), policy, 0o644))
 	}
-	c.bfsd("export-policy close --front-end second") // the release's other exports admit everybody
 	c.nfs = c.Addr(harness.FreePort(t))
 	c.startGateway(hub)
 	second := hubCluster{cluster: c}
@@ -303,12 +302,15 @@ func compareMachines(t *testing.T, c *cluster) {
 	}
 }
 
-// imported makes a cluster of a backup or mirror, with the gateways that its exports name.
+// imported makes a cluster of a backup or mirror, with the gateways and machines that its exports name.
 func (r release) imported(t *testing.T, source string) (dir string) {
 	t.Helper()
 	flags := []string{"--trust", filepath.Join(r.dir, "cluster.toml")}
 	if strings.Contains(r.file(t, "policy.toml"), "'second'") {
 		flags = append(flags, "--gateways", "gateway,second")
+	}
+	if strings.Contains(r.file(t, "policy.toml"), "'desk'") {
+		flags = append(flags, "--machines", "desk")
 	}
 	return harness.ImportCluster(t, source, flags...)
 }
@@ -317,15 +319,14 @@ func (r release) imported(t *testing.T, source string) (dir string) {
 func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	t.Helper()
 	file := filepath.Join(dir, "cluster.toml")
-	_, addr := harness.StartUp(s, dir)
+	_, addr := harness.StartUpUnshared(s, dir)
 	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
 	if r.isCopiedTo(t, file) { // an import begins a new history
 		r.compareHistory(t, s, file)
 	}
-	if then, now := r.file(t, "policy.toml"), s.Run("export-policy", "show", "--config", file); !strings.Contains(now, then) {
-		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
-	}
+	u := &cluster{Site: s, dir: dir}
+	r.compareExports(t, u)
 	if r.commit != firstRelease && s.Status(dir).Files().ComputableHandles {
 		t.Error("the replicas ask for new handles, although release 0.1 has made no file")
 	}
@@ -333,7 +334,6 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		return
 	}
 	r.compareSnapshots(t, c, root, s.Run("snapshot", "list", "--json", "--config", file))
-	u := &cluster{Site: s, dir: dir}
 	if r.file(t, "quotas.json") != "" { // the new feature level counts the directories again
 		u.awaitNewestLevel()
 		u.quotas()
@@ -347,6 +347,28 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 		u.bfsd("quota set --dir /docs --bytes 1GiB")
 		r.compareRestores(t, u, c, root)
 		r.compareQuotaOfDocs(t, u)
+	}
+}
+
+// compareExports compares the export policy with the release's, whose entries without machines were
+// for everybody. They are now for each front end's own host, but on a network only once an operator
+// has decided, which it then does.
+func (r release) compareExports(t *testing.T, u *cluster) {
+	t.Helper()
+	_, then, _ := strings.Cut(r.file(t, "policy.toml"), "\n") // a decision has another version
+	now := u.bfsd("export-policy show")
+	if u.Network != nil {
+		says(t, now, forEverybody)
+		now = strings.ReplaceAll(now, forEverybody, "")
+		u.keepGuests()
+	} else if strings.Contains(now, forEverybody) {
+		t.Errorf("exports are still for everybody:\n%s", now)
+	}
+	if !r.isCopiedTo(t, u.config()) { // the restore has named desk, which was among everybody
+		now = strings.ReplaceAll(now, "machines = ['desk', '127.0.0.0/8', '::1/128']\n", "")
+	}
+	if !strings.Contains(now, then) {
+		t.Errorf("the exports are\n%s\nand were\n%s", now, then)
 	}
 }
 

@@ -30,7 +30,7 @@ func (c *cluster) useFrom(dial func(context.Context, string) (net.Conn, error), 
 }
 
 // Replicas on a network serve NFS to nobody until the operator allows some clients; a gateway works from the start. A
-// cluster with open exports, as earlier releases made them, reports that, and one command closes it.
+// cluster whose exports name everybody reports that, and one command closes it.
 func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
 	tier.Check(t)
 	takeTurn(t)
@@ -47,7 +47,14 @@ func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
 		t.Errorf("a closed cluster is said to be open:\n%s", out)
 	}
 
-	c.SetExports(c.dir, "version = 0\n[[export]]\npath = \"/\"\n")
+	c.ReplaceExports(c.dir, "[[export]]\npath = '/'\n")
+	for _, addr := range []string{replica, gateway} {
+		if c.useFrom(stranger, addr, "a") == nil {
+			t.Fatalf("an entry without machines admits another host at %s", addr)
+		}
+	}
+
+	c.ReplaceExports(c.dir, "[[export]]\npath = '/'\n"+forEverybody)
 	if err := c.useFrom(stranger, replica, "b"); err != nil {
 		t.Errorf("the policy is for everybody, and yet: %v", err)
 	}

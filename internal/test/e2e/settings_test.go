@@ -19,7 +19,7 @@ func TestCommandsChangeSettings(t *testing.T) {
 	u := newCluster(harness.Local(t)).init("--gateways", "g1", "--operators", "op1,op2").start()
 
 	// A second machine gets its own gateway, with one command here and one there, and no restart of replicas.
-	if out := u.bfsd("gateway add second"); !strings.Contains(out, "gateway-104/key") {
+	if out := u.bfsd("gateway add second --squash none"); !strings.Contains(out, "gateway-104/key") {
 		t.Fatalf("gateway add says: %s", out)
 	}
 	addr := u.Addr(harness.FreePort(t))

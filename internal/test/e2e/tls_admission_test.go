@@ -26,13 +26,16 @@ type hubCluster struct {
 	certs string // the hub's
 }
 
+// forAllUsers makes a directory in which only the export policy can refuse a squashed root.
+var forAllUsers = nfs3.Sattr{Mode: new(uint32(0o777))}
+
 func newHubCluster(t *testing.T) hubCluster {
 	c := newCluster(harness.NewSite(t))
 	c.nfs = "127.0.0.1:12049"
 	c.init().start()
 	root, client := c.MountLibrary(c.nfs)
 	for _, name := range []string{"home", "secret"} {
-		_, err := client.Mkdir(t.Context(), root, name, nfs3.Sattr{})
+		_, err := client.Mkdir(t.Context(), root, name, forAllUsers)
 		c.must(err)
 	}
 	c.types(t, "front end")
@@ -103,7 +106,7 @@ func TestMachineAddSaysThatItLiftsALimit(t *testing.T) {
 		t.Fatal("desk writes in spite of --read-only")
 	}
 	if again := c.bfsd("machine add desk --export /home"); !strings.Contains(again, "more than before") || strings.Contains(limited, "more than before") {
-		t.Errorf("desk may now write as root, after --read-only --squash all:\n%s", again)
+		t.Errorf("desk may now write, after --read-only --squash all:\n%s", again)
 	}
 }
 
@@ -111,7 +114,7 @@ func TestSavedPolicyBringsAMachineBack(t *testing.T) {
 	tier.Check(t)
 	c := newHubCluster(t)
 	without := c.bfsd("export-policy show")
-	c.bfsd("machine add desk")
+	c.bfsd("machine add desk --export /")
 	saved := c.bfsd("export-policy show")
 	for _, policy := range []string{without, saved} {
 		if out, err := c.restore(policy); err != nil {
@@ -155,7 +158,7 @@ func TestMachineAddSaysThatAFrontEndHasNoCertificate(t *testing.T) {
 	}
 	own := filepath.Join(t.TempDir(), "own")
 	testcert.Authority(t).Issue(t, "own", time.Hour).Write(t, own)
-	c.bfsd("machine add own --via plain --certificate", own+".crt")
+	c.bfsd("machine add own --export / --via plain --certificate", own+".crt")
 	if out := c.bfsd("machine add own --export /home --via plain"); strings.Contains(out, "tls enable") {
 		t.Errorf("this advice would replace a certificate of the operator's own authority:\n%s", out)
 	}
@@ -165,7 +168,7 @@ func TestMachineAddSaysThatAReplicaIsOnLoopback(t *testing.T) {
 	tier.Check(t)
 	c := newCluster(harness.Local(t)).init().start()
 	c.bfsd("tls enable replica-0 files.example")
-	if out := c.bfsd("machine add desk"); !strings.Contains(out, "other machines") && !strings.Contains(out, "loopback") {
+	if out := c.bfsd("machine add desk --export /"); !strings.Contains(out, "other machines") && !strings.Contains(out, "loopback") {
 		t.Errorf("replica 0 listens at %s, so no other machine can run this:\n%s", c.file().Replicas[0].NFS, out)
 	}
 }
@@ -190,7 +193,7 @@ func TestDoctorNoticesUnusableTLSFiles(t *testing.T) {
 		t.Errorf("doctor finds nothing:\n%s\nbut the hub logs:\n%s", found, c.gateway.Output)
 	}
 
-	c.bfsd("machine add desk")
+	c.bfsd("machine add desk --export /")
 	c.must(os.RemoveAll(c.certs))
 	for _, tc := range []struct{ mode, want string }{{"off", "refuses TLS"}, {"auto", "without a valid certificate"}} {
 		c.gateway.Stop()
@@ -220,10 +223,10 @@ func TestTheAuthorityGetsTheOperatorsPassphrase(t *testing.T) {
 	key := filepath.Join(c.dir, "operator-102/authority/key")
 	saved := kit.Read(t, key)
 	c.bfsd("key replace --member operator --seal", second, "--passphrase-file", first)
-	c.bfsd("machine add desk --passphrase-file", second)
+	c.bfsd("machine add desk --export / --passphrase-file", second)
 
 	kit.Write(t, key, saved, 0o600)
-	if out := c.exits(1, "machine add lap --passphrase-file", second); !strings.Contains(out, "--ca-passphrase-file") {
+	if out := c.exits(1, "machine add lap --export / --passphrase-file", second); !strings.Contains(out, "--ca-passphrase-file") {
 		t.Errorf("an older copy of the authority is locked, without advice: %s", out)
 	}
 	for range 2 {

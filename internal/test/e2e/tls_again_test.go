@@ -36,7 +36,7 @@ func TestLinuxIsAdmittedAgain(t *testing.T) {
 	other.wait()
 	other.bfsd("tls enable replica-0 files.example")
 	machine, authorities := filepath.Join(c.dir, "machine-desk"), filepath.Join(other.dir, "replica-0/tls/ca.crt")
-	printed = other.bfsd("machine add desk --certificate", filepath.Join(machine, "machine.crt"))
+	printed = other.bfsd("machine add desk --export / --squash none --certificate", filepath.Join(machine, "machine.crt"))
 	kit.Write(t, authorities, kit.Read(t, authorities)+kit.Read(t, filepath.Join(machine, "ca.crt")), 0o644)
 	m.run("cp " + authorities + " /etc/bfsd/machine/ca.crt")
 	m.follow(other.dir, printed, "/run/b")

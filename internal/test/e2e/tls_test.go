@@ -129,9 +129,9 @@ func TestLinuxMountsWithTLS(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(harness.NewSite(t))
 	c.nfs = "127.0.0.1:12049"
-	c.init(mountable).start()
+	c.init().start().mountable()
 	m := newTLSMachine(t, c)
-	m.run(fmt.Sprintf("mount -t nfs -o port=%d,actimeo=0 files.example:/ /run/other; mkdir /run/other/home /run/other/open", harness.ReplicaNFSPort(t, c.dir, 0)))
+	m.run(fmt.Sprintf("mount -t nfs -o port=%d,actimeo=0 files.example:/ /run/other; mkdir -m 777 /run/other/home /run/other/open", harness.ReplicaNFSPort(t, c.dir, 0)))
 
 	c.types(t, "front end")
 	c.nfs = c.Addr(harness.Port)
@@ -167,7 +167,7 @@ func TestLinuxMountsWithTLS(t *testing.T) {
 
 func showsNothingOnTheWire(m tlsMachine) {
 	address := m.run("ip -4 -o address show eth0 | awk '{ print $4 }' | cut -d / -f 1")
-	m.c.SetExports(m.c.dir, m.c.bfsd("export-policy show")+fmt.Sprintf("[[export]]\npath = '/open'\nmachines = [%q]\n", address))
+	m.c.SetExports(m.c.dir, m.c.bfsd("export-policy show")+fmt.Sprintf("[[export]]\npath = '/open'\nfront_ends = ['hub']\nmachines = [%q]\n", address))
 	take := capture(m.t, m.c.Site)
 	use := func(dir, word string) (visible bool) {
 		m.run(fmt.Sprintf("cd %s; yes %[2]s | head -c 300K >/run/sent; cp /run/sent %[2]s; dd if=%[2]s iflag=direct bs=1M status=none | cmp - /run/sent; ls", dir, word))
