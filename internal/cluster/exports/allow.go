@@ -158,10 +158,11 @@ func Squashed(e fsstate.Export, flag string) fsstate.Export {
 }
 
 // Serves reports whether some hosts of a network may use an export through a front end. Its own
-// host does not count.
+// host counts only for a network on loopback.
 func Serves(exports []fsstate.Export, f fsstate.FrontEnd, network string) bool {
+	loopback := netip.MustParsePrefix(network).Addr().IsLoopback()
 	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
-		return serves(&e, f) && !isOwnHost(e.Machines) && overlap(&e, &fsstate.Export{Machines: []string{network}})
+		return serves(&e, f) && (loopback || !isOwnHost(e.Machines)) && overlap(&e, &fsstate.Export{Machines: []string{network}})
 	})
 }
 

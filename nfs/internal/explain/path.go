@@ -56,21 +56,17 @@ func (e *Explainer) Pseudo(ctx context.Context, call *rpc.Call, path string) {
 // reportClosed reports a path whose exports, if it has any, are all closed to the caller.
 func (e *Explainer) reportClosed(call *rpc.Call, p *policy, path string, exports []fsop.Export) {
 	served := filter(exports, p.serves)
-	hint := ""
-	if len(exports) > 0 && onlyPath(exports) == "" {
-		hint = "; NFS 4 is refused before it names its directory, so put that in place of the command's --export"
-	}
 	switch {
 	case len(exports) == 0:
 		e.report(call, path, denials.NoExport, "the path is not exported")
 	case len(served) == 0:
-		e.reportMount(call, path, exports[0].Path, denials.FrontEnds, "the export's front_ends lack this front end"+hint)
+		e.reportMount(call, path, exports[0].Path, denials.FrontEnds, "the export's front_ends lack this front end")
 	case call.Holder != "":
 		e.report(call, path, denials.Certificate, whyKey)
 	case len(filter(served, hasOnlyKeys)) == len(served):
 		e.report(call, path, denials.Certificate, "the export needs a valid certificate: mount with xprtsec=mtls")
 	default:
-		e.reportMount(call, path, served[0].Path, denials.Machines, "the export's machines lack this address"+hint)
+		e.reportMount(call, path, served[0].Path, denials.Machines, "the export's machines lack this address")
 	}
 }
 
