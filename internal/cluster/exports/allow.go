@@ -119,6 +119,8 @@ func join(into, e *fsstate.Export) bool {
 	switch {
 	case !sameRights(into, e), len(into.FrontEnds) == 0:
 		return false
+	case slices.Equal(into.Machines, e.Machines) && slices.Contains(into.FrontEnds, e.FrontEnds[0]):
+		return true
 	case slices.Equal(into.Machines, e.Machines) && len(into.FrontEnds) < fsstate.ExportListMax && !bindsToUser(e):
 		into.FrontEnds = append(withoutFrontEnd(into.FrontEnds, fsstate.NoFrontEnd), e.FrontEnds...)
 		return true

@@ -122,7 +122,7 @@ func TestANewGatewayGetsNoMoreThanItsCommandNames(t *testing.T) {
 				return unless(sameRights(had, has), "has other rights")
 			case has == nil:
 				return unless(!own || !slices.Contains(g.Dirs, c.dir), "lacks a named directory")
-			case c.host == someMachine.Key && onlyCertified(has):
+			case c.host == someMachine.Key && len(Certified([]fsstate.Export{*has})) > 0:
 				return unless(givesNoMore(has, had), "has got a certified machine")
 			case has.Squash == fsstate.SquashNone && g.Squash != "none", g.ReadOnly && !has.ReadOnly:
 				return "ignores a flag"
@@ -157,6 +157,24 @@ func TestAnAddedGatewayIsSquashedAndServesItsOwnHost(t *testing.T) {
 		"after an attempt":    {have: []fsstate.Export{own(none, 100, 900)}, want: []fsstate.Export{own(none, 100), own(root, 900)}},
 	} {
 		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Squash: tc.squash})); d != "" {
+			t.Errorf("%s: %s", name, d)
+		}
+	}
+}
+
+func TestAGatewayLikeAnotherIsNamedOnceAndGetsNoCertifiedMachine(t *testing.T) {
+	type list = []fsstate.FrontEnd
+	squashed := func(machines []string, ids ...fsstate.FrontEnd) fsstate.Export {
+		return Squashed(fsstate.Export{Path: "/", FrontEnds: ids, Machines: machines}, "")
+	}
+	own, network := fsop.OwnHost(), []string{"10.0.0.0/8"}
+	forAll, mixed := fsstate.Export{Path: "/", Machines: own}, squashed(slices.Concat(network, someMachine.Entries), 100)
+	for name, tc := range map[string]struct{ have, want []fsstate.Export }{
+		// An operator who deletes the name would overlook the second.
+		"before an entry for all": {have: []fsstate.Export{squashed(own, 100), forAll}, want: []fsstate.Export{squashed(own, 100, 900), forAll}},
+		"a network and a machine": {have: []fsstate.Export{mixed}, want: []fsstate.Export{mixed, squashed(network, 900)}},
+	} {
+		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Like: 100})); d != "" {
 			t.Errorf("%s: %s", name, d)
 		}
 	}
