@@ -26,7 +26,7 @@ func TestAGatewayThatServesEveryMachineIsReported(t *testing.T) {
 		}
 	}
 	check(false)
-	s.SetExports(dir, s.Run("export-policy", "show", "--config", conf)+"machines = ['0.0.0.0/0', '::/0']\n")
+	s.SetExports(dir, s.Run("export-policy", "show", "--config", conf)+"[[export]]\npath = '/'\nfront_ends = ['gateway']\nmachines = ['0.0.0.0/0', '::/0']\n")
 	check(true)
 	s.Run("export-policy", "close", "--front-end", "gateway", "--nfs-clients", "10.1.2.0/24", "--config", conf)
 	check(false)

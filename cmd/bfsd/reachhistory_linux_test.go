@@ -64,9 +64,7 @@ func TestNobodyReachesMoreThanACommandNamed(t *testing.T) {
 				h.bindGateway, h.openAndClose, h.allowNetwork, h.addGatewayLike,
 				h.allowNetwork, h.addMachine, h.replaceSealedKey, h.allowNetwork,
 			}
-			if tier.Daily(true, false) {
-				steps = everyNth(steps, int(seed%4), 4)
-			}
+			steps = stepsOfTier(steps, seed)
 			h.rng.Shuffle(len(steps), func(a, b int) { steps[a], steps[b] = steps[b], steps[a] })
 			for _, step := range steps {
 				step()
@@ -183,4 +181,9 @@ func (h *reachHistory) stopAll() {
 	for _, name := range slices.Backward(h.gateways) {
 		h.running[name].Stop()
 	}
+}
+
+// stepsOfTier leaves a history of the check a quarter of the steps. Its four seeds catch all recorded bugs.
+func stepsOfTier(steps []func(), seed uint64) []func() {
+	return tier.Daily(everyNth(steps, int(seed%4), 4), steps)
 }

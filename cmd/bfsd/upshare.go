@@ -99,7 +99,7 @@ func (c upCmd) upgrade(p *process, o *operator.Operator, report doctor.Report, a
 
 // printAdmission says how to admit hosts to a cluster on a network address.
 func (c upCmd) printAdmission(p *process, addr string) {
-	if !netip.MustParseAddrPort(addr).Addr().IsLoopback() {
+	if len(c.NFSClients) == 0 && !netip.MustParseAddrPort(addr).Addr().IsLoopback() {
 		fmt.Fprintf(p.stdout, "  other hosts:      need --nfs-clients NETWORK, and their root --squash none. Refusals are logged in %s\n", filepath.Join(c.Dir, "gateway-*", "log"))
 	}
 }
