@@ -168,10 +168,10 @@ func TestAGatewayLikeAnotherIsNamedOnceAndGetsNoCertifiedMachine(t *testing.T) {
 		return Squashed(fsstate.Export{Path: "/", FrontEnds: ids, Machines: machines}, "")
 	}
 	own, network := fsop.OwnHost(), []string{"10.0.0.0/8"}
-	forAll, mixed := fsstate.Export{Path: "/", Machines: own}, squashed(slices.Concat(network, someMachine.Entries), 100)
+	hidden, mixed := fsstate.Export{Path: "/", FrontEnds: list{100}, Machines: own}, squashed(slices.Concat(network, someMachine.Entries), 100)
 	for name, tc := range map[string]struct{ have, want []fsstate.Export }{
 		// An operator who deletes the name would overlook the second.
-		"before an entry for all": {have: []fsstate.Export{squashed(own, 100), forAll}, want: []fsstate.Export{squashed(own, 100, 900), forAll}},
+		"two entries of a host":   {have: []fsstate.Export{squashed(own, 100), hidden}, want: []fsstate.Export{squashed(own, 100, 900), hidden}},
 		"a network and a machine": {have: []fsstate.Export{mixed}, want: []fsstate.Export{mixed, squashed(network, 900)}},
 	} {
 		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Like: 100})); d != "" {
