@@ -1,6 +1,10 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +12,7 @@ import (
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
 
@@ -19,7 +24,7 @@ func newOfLevel10(t *testing.T, host string) *twoHosts {
 	if code != exit.OK {
 		t.Fatal(said)
 	}
-	s.toLevel10("\n[[export]]\npath = '/'\nfront_ends = ['desk']\n")
+	toLevel10(s.t, s.config(), "\n[[export]]\npath = '/'\nfront_ends = ['desk']\n")
 	return s
 }
 
@@ -58,6 +63,28 @@ func TestAForcedUpgradeLeavesAGatewayToItsOwnHost(t *testing.T) {
 	s.awaitLevel11()
 	s.wantMount(officeAddress, false)
 	s.wantMount("127.0.0.1", true)
+}
+
+func TestDeployLeavesADecisionThatLocksSomebodyOutToTheOperator(t *testing.T) {
+	tier.Check(t)
+	dir, s := filepath.Join(t.TempDir(), "cluster"), harness.Local(t)
+	config := filepath.Join(dir, "cluster.toml")
+	s.Init(dir, "--gateways", "desk,laptop", "--durability", "os", "--max-bytes", "64MiB")
+	toLevel10(t, config, "\n[[export]]\npath = '/'\nfront_ends = ['desk', 'laptop']\nsquash = 'all'\nanon_uid = 1002\nanon_gid = 1002\n")
+	port := s.NFSPort()
+	s.Launch(s.Command(context.WithoutCancel(t.Context()), "up", "--dir", dir, "--nfs", s.Addr(port), "--status", s.Addr(port+49))).AwaitReady()
+	var said strings.Builder
+	p := &process{ctx: t.Context(), stdout: &said, stderr: &said, log: slog.New(slog.DiscardHandler)}
+	var found []doctor.Finding
+	harness.Await(t, "the list of those who would be locked out", func() bool {
+		var err error
+		found, err = deployCmd{Config: config}.examine(p, true)
+		kit.Must(t, err)
+		if said.Len() > 0 {
+			t.Fatalf("deploy has decided:\n%s", &said)
+		}
+		return slices.ContainsFunc(found, func(f doctor.Finding) bool { return strings.Contains(f.Advice, "--keep-hosts laptop") })
+	}, func() string { return fmt.Sprint(found) })
 }
 
 func TestUpOnLoopbackUpgradesThePolicyByItself(t *testing.T) {

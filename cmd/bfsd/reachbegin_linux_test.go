@@ -85,7 +85,7 @@ func (h *reachHistory) beginAtLevel10() {
 	h.beginWith(firstGateway, "notebook", "visitor")
 	h.init()
 	h.lines = append(h.lines, "# cluster.toml has rules = 10, and:"+exportsOfLevel10)
-	h.toLevel10(exportsOfLevel10)
+	toLevel10(h.t, h.config(), exportsOfLevel10)
 	own, bound := way{firstGateway, ownHost}, terms{squash: "all", boundTo: secondUser}
 	h.named = namedRights{
 		"/":        {own: asAnybody, {firstGateway, officeNetwork}: asAnybody, {firstGateway, labNetwork}: asAnybody, {firstGateway, strangerHost}: asAnybody},

@@ -91,10 +91,10 @@ func (s *twoHosts) exit(args ...string) (code int, said string) {
 }
 
 // toLevel10 makes a cluster that has not run one of release 0.11, with other exports.
-func (s *twoHosts) toLevel10(exports string) {
-	file := regexp.MustCompile(`(?m)^rules = \d+`).ReplaceAllString(kit.Read(s.t, s.config()), "rules = 10")
+func toLevel10(t *testing.T, config, exports string) {
+	file := regexp.MustCompile(`(?m)^rules = \d+`).ReplaceAllString(kit.Read(t, config), "rules = 10")
 	file = regexp.MustCompile(`(?m)^\[\[export\]\]\n([^\[\n].*\n)*`).ReplaceAllString(file, "")
-	kit.Write(s.t, s.config(), file+exports, 0o644)
+	kit.Write(t, config, file+exports, 0o644)
 }
 
 func (s *twoHosts) awaitLevel11() {
