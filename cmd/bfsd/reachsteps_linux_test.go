@@ -23,6 +23,9 @@ func (h *reachHistory) newGateway(squash string, flags ...string) string {
 	h.run(withSquash(squash, append([]string{"gateway", "add", name}, flags...)...)...)
 	h.members[name] = true
 	h.gateways = append(h.gateways, name)
+	if len(flags) > 0 { // they name its directories
+		h.named.take(func(w way) bool { return w.frontEnd == laterGateways })
+	}
 	h.named.addGateway(name, squash)
 	h.startGateway(name)
 	return name
