@@ -146,8 +146,11 @@ func (r namedRights) addLike(name, model string) {
 }
 
 // share records a network that gets each directory of a front end's own host. If it has some
-// already, only its squashing follows the flag.
+// already, only its squashing follows the flag, and without a flag nothing changes.
 func (r namedRights) share(w way, squash string) {
+	if r.serves(w) && squash == "" {
+		return
+	}
 	model := way{w.frontEnd, ownHost}
 	if r.serves(w) {
 		model = w
