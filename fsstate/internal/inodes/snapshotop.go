@@ -79,3 +79,16 @@ func (t *Table) InitSnapshots(schedule fsop.Schedule, directory string) {
 		t.tree.Put(DirectoryKey, []byte(directory))
 	}
 }
+
+// UpgradeSchedule replaces the default schedule of earlier rules by that of the rules in force.
+// Any other schedule is an operator's choice, and stays.
+func (t *Table) UpgradeSchedule(before fsop.Rules) {
+	old, next := before.DefaultSchedule(), t.State.Rules.DefaultSchedule()
+	isDefault := before.KnowSnapshots() && t.State.Snapshots != nil && t.State.Snapshots.Schedule == old
+	if !isDefault || next == old {
+		return
+	}
+	s := t.ChangeSnapshots()
+	s.Schedule = next // with the same interval, so Due stays right
+	t.PutSnapshotsHead(s)
+}

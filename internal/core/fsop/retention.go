@@ -17,10 +17,13 @@ func (s Schedule) retentions() [3]retention {
 	return [...]retention{{Hour, s.Hourly}, {Day, s.Daily}, {week, s.Weekly}}
 }
 
+// perHour returns how many snapshots are taken in an hour, rounded up.
+func (s Schedule) perHour() Time { return (Hour + Interval(s) - 1) / Interval(s) }
+
 // recent says which of so many snapshots, the newest first, stay because they are of the last hour.
 func (s Schedule) recent(snapshots int) []bool {
 	stays := make([]bool, snapshots)
-	for i := range min(Time(snapshots), (Hour+Interval(s)-1)/Interval(s)) {
+	for i := range min(Time(snapshots), s.perHour()) {
 		stays[i] = true
 	}
 	return stays

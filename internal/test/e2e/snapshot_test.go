@@ -45,7 +45,7 @@ func TestAUserGetsOldFilesBack(t *testing.T) {
 	if out := up.Output.String(); !strings.Contains(out, "bfsd snapshot schedule --off") {
 		t.Errorf("a new cluster does not say that it takes snapshots: %s", out)
 	}
-	if out := u.bfsd("snapshot schedule"); !strings.Contains(out, "every hour, and 6 hourly") {
+	if out := u.bfsd("snapshot schedule"); !strings.Contains(out, "every hour, and 96 hourly") {
 		t.Errorf("the first schedule: %s", out)
 	}
 	u.bfsd("snapshot schedule --off") // or the hour might turn in this test
