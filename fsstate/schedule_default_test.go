@@ -107,7 +107,7 @@ func TestEarlierLevelsKeepTheirDefaultSchedule(t *testing.T) {
 }
 
 // BenchmarkAFullSchedule shows what the number of snapshots costs. Each hour, one page of a large
-// file and a tenth of 200 small ones change.
+// file and a tenth of 200 small ones change, and all of another large one.
 func BenchmarkAFullSchedule(b *testing.B) {
 	for _, s := range []Schedule{shortSchedule, longSchedule} {
 		w := newSnapshotWorld(b, Config{Schedule: s})
@@ -115,6 +115,7 @@ func BenchmarkAFullSchedule(b *testing.B) {
 		root := w.root()
 		large := w.create(alice, root, "large", 0o644)
 		w.fillPages(large, 256, "a")
+		dump := w.create(alice, root, "dump", 0o644)
 		var small []Handle
 		for i := range 200 {
 			small = append(small, w.create(alice, root, fmt.Sprint(i), 0o644))
@@ -122,6 +123,7 @@ func BenchmarkAFullSchedule(b *testing.B) {
 		hour := 0
 		work := func() {
 			hour++
+			w.fillPages(dump, 256, fmt.Sprint(hour%7))
 			w.write(alice, large, uint64(hour%256)*PageSize, fmt.Sprint(hour))
 			w.create(alice, root, fmt.Sprint("log", hour), 0o644)
 			w.do(alice, &Remove{Dir: root, Name: fmt.Sprint("log", hour-1)})
@@ -147,9 +149,11 @@ func BenchmarkAFullSchedule(b *testing.B) {
 		measure("readdir", &ReadDir{Dir: past, Plus: true})
 		measure("read-4KiB", &Read{Object: pastLarge, Count: PageSize})
 		measure("read-1MiB", &Read{Object: pastLarge, Count: 256 * PageSize})
+		measure("read-rewritten", &Read{Object: w.walkTo(alice, past, "dump"), Count: 256 * PageSize})
 		measure("live-write", &Write{Object: large, Data: []byte("x")})
 		measure("status", &GetSnapshots{})
 		measure("diff", &fsop.DiffSnapshots{From: oldest})
+		measure("weigh", &fsop.WeighSnapshots{})
 		b.Run(fmt.Sprintf("hour/hourly=%d", s.Hourly), func(b *testing.B) {
 			for b.Loop() {
 				w.visitEachHour(w.now+fsop.Hour, work)

@@ -38,7 +38,7 @@ func (v View) Scan(lo, hi tree.Key, yield func(k tree.Key, value []byte) bool) {
 		v.Reader.Scan(lo, hi, yield)
 		return
 	}
-	v.ScanPast(lo, hi, math.MaxInt, yield)
+	v.ScanPast(lo, hi, allKeys, yield)
 }
 
 // ScanPast is Locate for the pairs themselves.
@@ -77,7 +77,7 @@ func (v View) place(k tree.Key) (at tree.Key, ok bool) {
 	if v.Past == nil {
 		return k, v.Has(k)
 	}
-	v.Locate(k, k, 1, func(_ uint64, found tree.Key) bool {
+	v.Locate(k, k, allKeys, func(_ uint64, found tree.Key) bool {
 		at, ok = found, true
 		return false
 	})
@@ -87,6 +87,9 @@ func (v View) place(k tree.Key) (at tree.Key, ok bool) {
 // LocateMax is how many keys locate takes from each layer at a time.
 const LocateMax = 256
 
+// allKeys is the limit of a Locate that must not stop.
+const allKeys = math.MaxInt
+
 // Locate calls yield for each pair of an inode that the snapshot has from lo to hi, in order, with
 // the key at which its value lies. It reads no pages. Once it has looked at most keys, it stops and
 // returns the last Lo that it is done with; otherwise 0.
@@ -95,6 +98,9 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 		return 0
 	}
 	versions := v.Versions(lo.Hi, v.Past.ID, ^uint64(0))
+	// With a limit, the keys that were looked at decide where a listing stops, and all releases must
+	// agree on that. Without one, layers that cannot matter are skipped.
+	maySkip := most == allKeys
 	var found []tree.Key // of each pair, in the order of the layers
 	for from, last := lo.Lo, min(hi.Lo, layout.SlotEntryMax); from <= last; {
 		to, bound := last, Version{Bound: layout.PageMax}
@@ -112,16 +118,22 @@ func (v View) Locate(lo, hi tree.Key, most int, yield func(lo uint64, at tree.Ke
 				return count < LocateMax
 			})
 		}
-		for i := range versions {
-			w := &versions[i]
+		decided := false
+		for i := 0; i < len(versions) && !decided; i++ {
+			w, before := &versions[i], len(found)
 			look(w.Key(0).Hi, 0, from, to)
+			hasAll := uint64(len(found)-before) > to-from
 			look(w.Key(0).Hi, absentBit, from, to)
 			if w.End > 0 {
 				look(lo.Hi, 0, max(from, layout.SlotPage+w.From), min(to, layout.SlotPage+w.End-1))
 			}
 			bound.Bound = min(bound.Bound, w.Bound)
+			hidesRest := bound.hides(from) && bound.hides(to)
+			decided = maySkip && (hasAll || hidesRest)
 		}
-		look(lo.Hi, 0, from, to)
+		if !decided {
+			look(lo.Hi, 0, from, to)
+		}
 		slices.SortStableFunc(found, func(a, b tree.Key) int { return cmp.Compare(a.Lo&^absentBit, b.Lo&^absentBit) })
 		for _, k := range slices.CompactFunc(found, func(a, b tree.Key) bool { return (a.Lo^b.Lo)&^absentBit == 0 }) {
 			if k.Lo <= to && !yield(k.Lo, k) { // the marks of absent pairs are beyond to
