@@ -210,12 +210,13 @@ groups:
           description: "A replica whose disk is full stops. Free space outside its store, or enlarge the disk. See docs/recovery.md#a-disk-is-full"
 
       - alert: BfsdFilesFull
-        expr: quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) > 0.9 or quantile(0.5, max by (instance) (bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0 or bfsd_files_limit_bytes))) > 0.9 or quantile(0.5, max by (instance) (bfsd_files / bfsd_files_limit)) > 0.9
+        # The last part is the forecast of bfsd status, which more than f replicas must share.
+        expr: quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) > 0.9 or quantile(0.5, max by (instance) (bfsd_files_bytes / (bfsd_files_disk_room_bytes > 0 or bfsd_files_limit_bytes))) > 0.9 or quantile(0.5, max by (instance) (bfsd_files / bfsd_files_limit)) > 0.9 or (quantile(0.5, max by (instance) (bfsd_files_bytes / bfsd_files_limit_bytes)) and count(count by (instance) (bfsd_files_full_in_seconds{job="bfsd-replica"} > 0)) > scalar(bfsd:tolerated{instance=""}))
         for: 5m
         labels: {severity: ticket}
         annotations:
           summary: "the file system is {{ $value | humanizePercentage }} full"
-          description: "Past its limit users get 'no space left on device'. bfsd status shows whether bytes or files run out, and bfsd du who has them. bfsd resize --max-files allows more files. See docs/recovery.md#the-file-system-is-full"
+          description: "Past its limit users get 'no space left on device'. Below 90 %, growing snapshots will soon fill it. bfsd status shows whether bytes or files run out, and bfsd du who has them. bfsd resize --max-files allows more files. See docs/recovery.md#the-file-system-is-full"
 
       - alert: BfsdSnapshotsFillFiles
         # More than f replicas must name the same snapshots, or a liar could have an operator delete any.

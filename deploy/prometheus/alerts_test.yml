@@ -150,6 +150,34 @@ tests:
         exp_samples:
           - {labels: '{alertname="BfsdSnapshotsFillFiles",snapshots="tuesday"}', value: 1}
 
+  - name: one replica, and then a second, expects snapshots to fill a half-empty file system
+    interval: 1m
+    input_series:
+      - {series: 'up{job="bfsd-replica",instance="a"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="b"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="c"}', values: '1x20'}
+      - {series: 'up{job="bfsd-replica",instance="d"}', values: '1x20'}
+      - {series: 'bfsd_files_bytes{job="bfsd-replica",instance="a"}', values: '50x20'}
+      - {series: 'bfsd_files_bytes{job="bfsd-replica",instance="b"}', values: '50x20'}
+      - {series: 'bfsd_files_bytes{job="bfsd-replica",instance="c"}', values: '50x20'}
+      - {series: 'bfsd_files_bytes{job="bfsd-replica",instance="d"}', values: '50x20'}
+      - {series: 'bfsd_files_limit_bytes{job="bfsd-replica",instance="a"}', values: '100x20'}
+      - {series: 'bfsd_files_limit_bytes{job="bfsd-replica",instance="b"}', values: '100x20'}
+      - {series: 'bfsd_files_limit_bytes{job="bfsd-replica",instance="c"}', values: '100x20'}
+      - {series: 'bfsd_files_limit_bytes{job="bfsd-replica",instance="d"}', values: '100x20'}
+      - {series: 'bfsd_files_full_in_seconds{job="bfsd-replica",instance="a"}', values: '36000x20'}
+      - {series: 'bfsd_files_full_in_seconds{job="bfsd-replica",instance="b"}', values: '0x9 36000x10'}
+      - {series: 'bfsd_files_full_in_seconds{job="bfsd-replica",instance="c"}', values: '0x20'}
+      - {series: 'bfsd_files_full_in_seconds{job="bfsd-replica",instance="d"}', values: '0x20'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{alertname="BfsdFilesFull"}', value: 1}
+
   - name: a snapshot is overdue, although one replica denies it
     interval: 1m
     input_series:

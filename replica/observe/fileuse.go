@@ -32,6 +32,10 @@ type FileUse struct {
 	SnapshotBytes uint64     `json:"snapshot_bytes,omitempty"` // that only snapshots hold
 	Snapshots     []Snapshot `json:"snapshots,omitempty"`      // the oldest first
 	Surplus       *Surplus   `json:"surplus,omitempty"`        // nil unless the bytes are nearly used up, and the replica has weighed its snapshots
+
+	// FullInSeconds is the time within which snapshots will fill the file system if files keep
+	// changing as they do; 0 if that is not in sight.
+	FullInSeconds uint64 `json:"full_in_seconds,omitempty"`
 }
 
 // Surplus is the fewest snapshots whose deletion ends the warning of Full, or else comes near that. It has none if none help.
@@ -93,18 +97,17 @@ func (u *FileUse) Full() bool {
 	return percent(u.Bytes, u.limit()) >= nearlyFull || percent(u.Files, u.FilesMax) >= nearlyFull
 }
 
-// Expendable returns how many of the oldest snapshots must go to end the warning of Full, and how many bytes that frees. If not even all are
-// enough, it returns as few as free as much as all. Surplus is the better advice: it is not limited to the oldest ones.
-func (u *FileUse) Expendable() (count int, bytes uint64) {
-	for i, s := range u.Snapshots {
-		if percent(u.Bytes-min(bytes, u.Bytes), u.limit()) < nearlyFull {
-			break
-		}
-		if s.Bytes > 0 {
-			count, bytes = i+1, bytes+s.Bytes
-		}
+// Warning says that space or file numbers are running out, or soon will; "" if not.
+func (u *FileUse) Warning() string {
+	switch {
+	case u.Full():
+		return "the file system is nearly full"
+	case u.FullInSeconds > 0:
+		const hour = 3600
+		hours := 1 + (u.FullInSeconds-1)/hour
+		return "at the present rate of changes, snapshots will fill the file system in about " + terminal.Count(hours, "hour")
 	}
-	return count, bytes
+	return ""
 }
 
 // MedianUse returns the median by bytes of what several replicas report, of which f may be faulty; nil for none.
@@ -119,6 +122,8 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	median.RefusedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.RefusedDirs })
 	median.UnboundedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnboundedDirs })
 	median.UnguardedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnguardedDirs })
+	// Negation makes the earliest time the highest number, and leaves 0 the lowest.
+	median.FullInSeconds = -agreedCount(said, f, func(u *FileUse) uint64 { return -u.FullInSeconds })
 	median.ComputableHandles = agreedFlag(said, f, func(u *FileUse) bool { return u.ComputableHandles })
 	return &median
 }

@@ -5,12 +5,14 @@ import (
 	"testing"
 )
 
-func TestAsFewSnapshotsAsPossibleAreExpendable(t *testing.T) {
-	snapshots := []Snapshot{{Bytes: 0}, {Bytes: 4}, {Bytes: 3}, {Bytes: 1}, {Bytes: 0}}
-	for used, want := range map[uint64][2]uint64{89: {0, 0}, 93: {2, 4}, 94: {3, 7}, 100: {4, 8}} {
-		u := FileUse{Bytes: used, BytesMax: 100, Snapshots: snapshots}
-		if count, bytes := u.Expendable(); uint64(count) != want[0] || bytes != want[1] {
-			t.Errorf("%d %% full: %d snapshots free %d bytes, want %d", used, count, bytes, want)
+func TestNoSingleReplicaDecidesWhenTheFileSystemWillBeFull(t *testing.T) {
+	for said, want := range map[[4]uint64]uint64{{0, 0, 1, 0}: 0, {50, 50, 0, 50}: 50, {50, 50, 1, 50}: 50, {50, 60, 999, 0}: 60} {
+		var reports []*FileUse
+		for i, seconds := range said {
+			reports = append(reports, &FileUse{Bytes: uint64(i), FullInSeconds: seconds})
+		}
+		if got := MedianUse(reports, 1).FullInSeconds; got != want {
+			t.Errorf("reports of %v make %d, want %d", said, got, want)
 		}
 	}
 }

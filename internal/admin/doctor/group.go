@@ -241,8 +241,8 @@ func (x *examination) states(s Report) {
 	if small := s.smallDisks(); small != "" {
 		x.find(Warning, "disks", smallDisksAdvice, "%s", small)
 	}
-	if files := s.files(); files != nil && files.Full() {
-		x.find(Warning, "files", makeRoom(files), "the file system is nearly full: %v", files)
+	if files := s.files(); files != nil && files.Warning() != "" {
+		x.find(Warning, "files", makeRoom(files), "%s: %v", files.Warning(), files)
 	}
 	x.findings = slices.Concat(x.findings, s.fullDirs(x.Config), s.weakQuotas(x.Config))
 	if found := s.ComputableHandles(x.cluster, x.Config); found != nil {

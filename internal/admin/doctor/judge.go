@@ -71,16 +71,25 @@ func (s Report) termEnded(f int) bool {
 	return len(s.where(func(r *Replica) bool { return r.View == s.View && r.ViewReason == pbft.ReasonTermOver.String() })) > f
 }
 
-// makeRoom says what to do about a file system that is nearly full.
+// makeRoom says what to do about a file system that is nearly full, or soon will be.
 func makeRoom(files *observe.FileUse) string {
 	var advice []string
 	if count := (observe.FileUse{Files: files.Files, FilesMax: files.FilesMax}); count.Full() {
 		advice = append(advice, "bfsd du --sort=files shows where the most files are. Remove some, or allow more: bfsd resize --max-files N.")
 	}
-	if excess, _ := files.Excess(); excess > 0 {
-		advice = append(advice, "bfsd du shows what takes the space.", freeBytes(files))
+	excess, limit := files.Excess()
+	snapshotsMatter := excess > 0 && files.SnapshotBytes > limit/100
+	if snapshotsMatter || files.FullInSeconds > 0 {
+		advice = append(advice, fmt.Sprintf("Snapshots hold %s, and bfsd never deletes one to free space. "+
+			"To keep fewer, which leaves less time to notice damage: bfsd snapshot schedule --hourly N --daily N.", terminal.Size(files.SnapshotBytes)))
 	}
-	return strings.Join(advice, " ")
+	switch {
+	case excess > 0:
+		advice = append(advice, "bfsd du shows what takes the space. "+freeBytes(files))
+	case files.FullInSeconds > 0:
+		advice = append(advice, "bfsd du shows whose changes take the space. To keep all snapshots, enlarge the file system: bfsd resize --max-bytes SIZE.")
+	}
+	return strings.Join(advice, "\n")
 }
 
 // freeBytes may end in a command with names, so no text may follow it.

@@ -146,8 +146,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if names := s.certified(cluster.F()); len(names) > 0 {
 		fmt.Fprintf(w, "\nclient hosts with certificates: %s\n", strings.Join(names, ", "))
 	}
-	if files := s.files(); files != nil && files.Full() {
-		fmt.Fprintf(w, "\nthe file system is nearly full\n  %s\n", makeRoom(files))
+	if files := s.files(); files != nil && files.Warning() != "" {
+		fmt.Fprintf(w, "\n%s\n  %s\n", files.Warning(), strings.ReplaceAll(makeRoom(files), "\n", "\n  "))
 	}
 	for _, found := range s.fullDirs(path) {
 		fmt.Fprintf(w, "\n%s\n  %s\n", found.What, strings.ReplaceAll(found.Advice, "\n", "\n  "))

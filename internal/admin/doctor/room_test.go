@@ -17,3 +17,26 @@ func TestTheAdviceForAFullFileSystemNamesTheLimitThatIsNear(t *testing.T) {
 		}
 	}
 }
+
+func TestTheWarningAboutSpaceSaysWhatSnapshotsHold(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		use           observe.FileUse
+		warning, held string
+	}{
+		{observe.FileUse{Bytes: 60 * mib, SnapshotBytes: 50 * mib}, "", ""},
+		{observe.FileUse{Bytes: 60 * mib, SnapshotBytes: 50 * mib, FullInSeconds: 14 * 3600}, "will fill the file system in about 14 hours", "50.0 MiB"},
+		{observe.FileUse{Bytes: 95 * mib, SnapshotBytes: 50 * mib}, "is nearly full", "50.0 MiB"},
+		{observe.FileUse{Bytes: 95 * mib, SnapshotBytes: 500}, "is nearly full", ""},
+	} {
+		c.use.BytesMax = 100 * mib
+		warning, advice := c.use.Warning(), makeRoom(&c.use)
+		if !strings.HasSuffix(warning, c.warning) || (warning == "") != (c.warning == "") {
+			t.Errorf("with %v the warning is %q, want %q", &c.use, warning, c.warning)
+		}
+		namesSnapshots := strings.Contains(advice, "Snapshots hold "+c.held) && strings.Contains(advice, "bfsd snapshot schedule")
+		if namesSnapshots != (c.held != "") || strings.Contains(advice, "bfsd resize") != (c.warning != "") {
+			t.Errorf("with %v: %s", &c.use, advice)
+		}
+	}
+}

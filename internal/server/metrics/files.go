@@ -27,6 +27,7 @@ func Files(node *replica.Node) prometheus.Collector {
 		out <- gauge("bfsd_files_disk_room_bytes", "Bytes of files that the replicas' disks can hold; 0 if the disks are no limit.", float64(s.Files.DiskRoom))
 		out <- gauge("bfsd_files_snapshot_bytes", "Bytes that only snapshots hold.", float64(s.Files.SnapshotBytes))
 		out <- gauge("bfsd_files_snapshots", "Snapshots.", float64(len(s.Files.Snapshots)))
+		out <- gauge("bfsd_files_full_in_seconds", "Time until snapshots fill the file system at the present rate of changes; 0 if that is not in sight.", float64(s.Files.FullInSeconds))
 		out <- gauge("bfsd_files", "Files, directories and links.", float64(s.Files.Files))
 		out <- gauge("bfsd_files_limit", "How many there can be.", float64(s.Files.FilesMax))
 		out <- gauge("bfsd_quota_directories_nearly_full", "Directories that have used 90 % of a quota or more.", float64(s.Files.NearlyFullDirs))

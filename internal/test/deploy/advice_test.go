@@ -163,6 +163,7 @@ func snapshotAdvice(o *obedient) {
 	o.write("/home/alice", "first")
 	examples := o.help("snapshot")
 	examples.command("bfsd snapshot schedule --daily --every --hourly --weekly").obey()
+	o.source().command("bfsd snapshot schedule --daily --hourly").with("--hourly N --daily N", "--hourly 48 --daily 3").obey()
 	examples.command("bfsd snapshot create").obey()
 	o.source().command("bfsd snapshot keep").with("NAME", "before-upgrade").obey()
 	o.write("/home/alice", "second")
