@@ -11,12 +11,6 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// inode identifies a file of the source. The ctime tells it from a later one with the same number.
-type inode struct {
-	device, number uint64
-	ctime          fsop.Time
-}
-
 // linked is the copy of a file that its names within one boundary share.
 type linked struct {
 	within boundary
@@ -51,7 +45,10 @@ func (l *links) claim(a *fsop.Attr) bool {
 
 // file copies anything but a directory. old is nil, or has the source's type.
 func (r *run) file(at place, s *source, old *fsop.Attr) error {
-	if s.Nlink <= 1 {
+	if s.Nlink > 1 && s.Ino == 0 {
+		r.tellLosses(at, lostInodes)
+	}
+	if s.Nlink <= 1 || s.Ino == 0 {
 		_, err := r.firstName(at, s, old)
 		return err
 	}
@@ -59,7 +56,10 @@ func (r *run) file(at place, s *source, old *fsop.Attr) error {
 	if err != nil {
 		return err
 	}
-	id := inode{s.device, s.Ino, s.Ctime}
+	id, err := r.identify(s)
+	if err != nil {
+		return err
+	}
 	shard := &r.links.shards[s.Ino%uint64(len(r.links.shards))]
 	shard.Lock()
 	for _, c := range shard.copies[id] {

@@ -2,29 +2,43 @@ package put
 
 import (
 	"errors"
+	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/syscalls"
 )
+
+const zfsSuperMagic = 0x2fc12fc1
+
+// uniqueInodes are the file systems whose inode numbers identify files. Others, such as FUSE and
+// SMB, pass on whatever their server says.
+var uniqueInodes = []uint32{
+	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, zfsSuperMagic, unix.F2FS_SUPER_MAGIC,
+	unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.NFS_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC,
+}
 
 // probeMount finds out what the file system of a directory hides, and adds that to its losses.
 func (s *source) probeMount() error {
 	var stat unix.Statfs_t
-	if err := unix.Fstatfs(s.fd, &stat); err != nil {
+	err := syscalls.RestartErr(func() error { return unix.Fstatfs(s.fd, &stat) })
+	if err != nil {
 		return err
 	}
 	shows := func(name string) bool {
-		_, err := unix.Fgetxattr(s.fd, name, nil)
+		_, err := syscalls.Restart(func() (int, error) { return unix.Fgetxattr(s.fd, name, nil) })
 		return !errors.Is(err, unix.ENOTSUP)
 	}
 	showsLists := shows(posixAccess) || shows(nfs4List)
 	if !showsLists {
 		s.lost = append(s.lost, "ACLs, if the source has any: this mount does not show them, and modes alone may allow more")
 	}
-	s.mount = mount{}
+	s.mount = mount{hasUniqueInodes: slices.Contains(uniqueInodes, uint32(stat.Type))}
 	if stat.Type != unix.NFS_SUPER_MAGIC {
 		return nil
 	}
-	s.mount = mount{isNFS: true, hidesLists: !showsLists, hidesXattrs: !shows("user.bfsd")}
+	s.isNFS, s.hidesLists = true, !showsLists
+	s.hidesXattrs = !shows("user.bfsd")
 	hidden := "file capabilities, "
 	if s.hidesXattrs {
 		hidden += "users' extended attributes, "
@@ -41,10 +55,12 @@ func (s *source) probeMount() error {
 // stat is fstat(2) past the cache of an NFS client, which then also drops outdated entries and lists.
 func (s *source) stat(stat *unix.Stat_t) error {
 	if s.isNFS {
-		err := unix.Statx(s.fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, new(unix.Statx_t))
+		err := syscalls.RestartErr(func() error {
+			return unix.Statx(s.fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_BASIC_STATS, new(unix.Statx_t))
+		})
 		if err != nil && !errors.Is(err, unix.ENOSYS) { // before Linux 4.11
 			return err
 		}
 	}
-	return unix.Fstat(s.fd, stat)
+	return syscalls.RestartErr(func() error { return unix.Fstat(s.fd, stat) })
 }

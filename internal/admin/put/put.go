@@ -9,10 +9,11 @@
 //   - A directory gets its rights before its entries, but wider ones and its time after them. A
 //     private one stays closed if anything below it is outdated.
 //   - A name is deleted only if the source's directories above it were listed to their ends, and a
-//     lookup there then says that it is gone or has another type.
+//     lookup there then says that it is gone or has another type, or a second listing lacks it, too.
 //   - Nothing is remembered between runs.
 //
-// Memory grows only with the depth of the tree and the number of files with several names.
+// Memory grows only with the depth of the tree, the number of files with several names, and by
+// eight bytes for each name of the directories that are being compared.
 package put
 
 import (

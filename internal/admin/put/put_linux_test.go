@@ -1,6 +1,7 @@
 package put
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,7 @@ import (
 type move struct {
 	*testing.T
 	from    string
+	mounted string // the source, if that is not from itself
 	files   nfs.Backend
 	before  func(context.Context, fsop.Args) error // sees each call of a run, and may fail it
 	calls   atomic.Int64
@@ -77,7 +79,7 @@ func (m *move) try(mode Mode) (told string, err error) {
 		defer telling.Unlock()
 		told += line + "\n"
 	}
-	o := Options{Source: m.from, Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
+	o := Options{Source: cmp.Or(m.mounted, m.from), Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
 	o.Force, o.Confirm = m.forces, m.confirm
 	o.Clear = m.clears
 	err = Run(m.Context(), m, o, m.stats)

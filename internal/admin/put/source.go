@@ -33,6 +33,7 @@ type source struct {
 // mount describes the file system of a source.
 type mount struct {
 	isNFS                   bool
+	hasUniqueInodes         bool
 	hidesLists, hidesXattrs bool // the server may have them all the same
 }
 

@@ -1,7 +1,6 @@
 package put
 
 import (
-	"context"
 	"errors"
 	"io"
 	"math"
@@ -14,20 +13,26 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/base/syscalls"
 	"bfsd/internal/core/fsop"
 )
 
 // descriptors hold a source. A file is first opened with O_PATH, which pins an inode of any type
 // without opening a device or a FIFO. Its name in /proc then leads to that inode and no further.
 type descriptors struct {
-	fd   int
-	data *os.File // of a regular file, after openData
+	fd      int
+	data    *os.File // of a regular file, after openData
+	listing *os.File // of a directory, after readNames; it then owns fd
 }
 
 func (s *source) proc() string { return "/proc/self/fd/" + strconv.Itoa(s.fd) }
 
 func (s *source) close() {
-	_ = unix.Close(s.fd) // nothing was written
+	if s.listing != nil {
+		s.listing.Close()
+	} else {
+		_ = unix.Close(s.fd) // nothing was written
+	}
 	if s.data != nil {
 		s.data.Close()
 	}
@@ -53,7 +58,7 @@ func (s *source) open(name string, isDir bool) (*source, error) {
 }
 
 func (s *source) openAt(name string, flags int) (*source, error) {
-	fd, err := unix.Openat(s.fd, name, flags|unix.O_CLOEXEC, 0)
+	fd, err := syscalls.Restart(func() (int, error) { return unix.Openat(s.fd, name, flags|unix.O_CLOEXEC, 0) })
 	if err != nil {
 		return nil, err
 	}
@@ -83,11 +88,14 @@ func (s *source) load(isDir bool) error {
 	return nil
 }
 
-// hasDir reports whether an entry of a directory is a directory.
-func (s *source) hasDir(name string) (bool, error) {
+// lstat returns the attributes of an entry of a directory. They are zero after an error.
+func (s *source) lstat(name string) (fsop.Attr, error) {
 	var stat unix.Stat_t
-	err := unix.Fstatat(s.fd, name, &stat, unix.AT_SYMLINK_NOFOLLOW)
-	return stat.Mode&unix.S_IFMT == unix.S_IFDIR, err
+	err := syscalls.RestartErr(func() error { return unix.Fstatat(s.fd, name, &stat, unix.AT_SYMLINK_NOFOLLOW) })
+	if err != nil {
+		return fsop.Attr{}, err
+	}
+	return attrOf(&stat), nil
 }
 
 var types = map[uint32]fsop.FileType{
@@ -108,27 +116,29 @@ func attrOf(stat *unix.Stat_t) fsop.Attr {
 	return a
 }
 
-// entries visits the names of a directory, once. The attributes are zero if they cannot be read.
-func (s *source) entries(ctx context.Context, visit func(name string, a fsop.Attr)) error {
-	page := make([]byte, 8<<10)
-	for {
-		n, err := unix.ReadDirent(s.fd, page)
-		if err != nil || n == 0 {
-			return err
-		}
-		_, _, names := unix.ParseDirent(page[:n], -1, nil)
-		for _, name := range names {
-			if ctx.Err() != nil {
-				return ctx.Err()
-			}
-			var stat unix.Stat_t
-			_ = unix.Fstatat(s.fd, name, &stat, unix.AT_SYMLINK_NOFOLLOW) // open fails in the same way
-			visit(name, attrOf(&stat))
-		}
+// readNames returns the next names of a directory, or io.EOF.
+func (s *source) readNames() ([]string, error) {
+	if s.listing == nil {
+		s.listing = os.NewFile(uintptr(s.fd), "the source")
 	}
+	return s.listing.Readdirnames(256)
 }
 
-// scratch has buffers for a link's target, an extended attribute, or the names of all.
+// readRawNames is readNames without package os, and with another size of buffer.
+func (s *source) readRawNames() ([]string, error) {
+	b := scratch.Get().(*[fsop.XattrValueMax]byte)
+	defer scratch.Put(b)
+	n, err := syscalls.Restart(func() (int, error) { return unix.Getdents(s.fd, b[:]) })
+	if err != nil {
+		return nil, os.NewSyscallError("getdents", err)
+	}
+	if n == 0 {
+		return nil, io.EOF
+	}
+	return syscalls.AppendNames(nil, b[:n])
+}
+
+// scratch has buffers for a link's target, an extended attribute, the names of all, or directory entries.
 var scratch = sync.Pool{New: func() any { return new([fsop.XattrValueMax]byte) }}
 
 // describe reads what stat(2) does not tell.
@@ -139,13 +149,13 @@ func (s *source) describe() error {
 		s.lost = append(s.lost, "times before 1678 or after 2262")
 	}
 	if s.Type == fsop.TypeSymlink {
-		n, err := unix.Readlinkat(s.fd, "", b[:])
+		n, err := syscalls.Restart(func() (int, error) { return unix.Readlinkat(s.fd, "", b[:]) })
 		if err != nil {
 			return err
 		}
 		s.link, s.Size = string(b[:n]), uint64(n)
 	}
-	n, err := unix.Listxattr(s.proc(), b[:])
+	n, err := syscalls.Restart(func() (int, error) { return unix.Listxattr(s.proc(), b[:]) })
 	if errors.Is(err, unix.ENOTSUP) {
 		return nil
 	}
@@ -157,7 +167,7 @@ func (s *source) describe() error {
 		if s.Type == fsop.TypeSymlink {
 			return nil, nil
 		}
-		n, err := unix.Getxattr(s.proc(), name, b[:])
+		n, err := syscalls.Restart(func() (int, error) { return unix.Getxattr(s.proc(), name, b[:]) })
 		if errors.Is(err, unix.ENODATA) || errors.Is(err, unix.ENOTSUP) {
 			return nil, nil
 		}
@@ -166,7 +176,10 @@ func (s *source) describe() error {
 }
 
 func (s *source) openData() error {
-	fd, err := unix.Open(s.proc(), unix.O_CLOEXEC, 0)
+	if s.data != nil {
+		return nil
+	}
+	fd, err := syscalls.Restart(func() (int, error) { return unix.Open(s.proc(), unix.O_CLOEXEC, 0) })
 	if err == nil {
 		s.data = os.NewFile(uintptr(fd), "the source")
 	}

@@ -3,7 +3,6 @@
 package put
 
 import (
-	"context"
 	"errors"
 
 	"bfsd/internal/core/fsop"
@@ -16,13 +15,14 @@ type descriptors struct{}
 
 func openSource(string) (*source, error) { return nil, errSystem }
 
-func (*source) close()                                                 {}
-func (*source) open(string, bool) (*source, error)                     { return nil, errSystem }
-func (*source) entries(context.Context, func(string, fsop.Attr)) error { return errSystem }
-func (*source) hasDir(string) (bool, error)                            { return false, errSystem }
-func (*source) describe() error                                        { return errSystem }
-func (*source) openData() error                                        { return errSystem }
-func (*source) read([]byte, uint64) error                              { return errSystem }
-func (*source) unchanged() error                                       { return errSystem }
-func (*source) nextData(offset uint64) uint64                          { return offset }
-func (*source) dataSpace() (uint64, error)                             { return 0, errSystem }
+func (*source) close()                             {}
+func (*source) open(string, bool) (*source, error) { return nil, errSystem }
+func (*source) readNames() ([]string, error)       { return nil, errSystem }
+func (*source) readRawNames() ([]string, error)    { return nil, errSystem }
+func (*source) lstat(string) (fsop.Attr, error)    { return fsop.Attr{}, errSystem }
+func (*source) describe() error                    { return errSystem }
+func (*source) openData() error                    { return errSystem }
+func (*source) read([]byte, uint64) error          { return errSystem }
+func (*source) unchanged() error                   { return errSystem }
+func (*source) nextData(offset uint64) uint64      { return offset }
+func (*source) dataSpace() (uint64, error)         { return 0, errSystem }

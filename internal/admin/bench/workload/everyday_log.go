@@ -6,6 +6,8 @@ import (
 	"path"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/syscalls"
 )
 
 // The jobs of a program that keeps a log: each of their calls waits for the one before.
@@ -53,7 +55,8 @@ func (e *everyday) locks(ctx context.Context, r *phaseRun) (float64, error) {
 
 func lockAndRelease(f *os.File) error {
 	for _, how := range []int{unix.LOCK_EX, unix.LOCK_UN} {
-		if _, err := restart(func() (int, error) { return 0, unix.Flock(int(f.Fd()), how) }); err != nil {
+		err := syscalls.RestartErr(func() error { return unix.Flock(int(f.Fd()), how) })
+		if err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/syscalls"
 )
 
 // OSFS accesses a mount by system calls, from one goroutine.
@@ -64,7 +66,10 @@ func (fs *OSFS) Remove(path string) error { return fs.sys.unlink(path) }
 
 // ReadDir implements FileSystem.
 func (fs *OSFS) ReadDir(path string) (names []string, err error) {
-	err = fs.readAll(path, unix.O_DIRECTORY, fs.sys.entries, func(part []byte) { _, _, names = unix.ParseDirent(part, -1, names) })
+	err = fs.readAll(path, unix.O_DIRECTORY, fs.sys.entries, func(part []byte) (err error) {
+		names, err = syscalls.AppendNames(names, part)
+		return err
+	})
 	return names, err
 }
 
@@ -74,18 +79,23 @@ func (fs *OSFS) Stat(path string) (FileInfo, error) { return fs.sys.lstat(path) 
 // ReadFile implements FileSystem.
 func (fs *OSFS) ReadFile(path string) ([]byte, error) {
 	fs.file = fs.file[:0]
-	err := fs.readAll(path, 0, fs.sys.read, func(part []byte) { fs.file = append(fs.file, part...) })
+	err := fs.readAll(path, 0, fs.sys.read, func(part []byte) error {
+		fs.file = append(fs.file, part...)
+		return nil
+	})
 	return fs.file, err
 }
 
-func (fs *OSFS) readAll(path string, flags int, read func(fd int, p []byte) (int, error), use func(part []byte)) error {
+func (fs *OSFS) readAll(path string, flags int, read func(fd int, p []byte) (int, error), use func(part []byte) error) error {
 	return fs.opened(path, unix.O_RDONLY|flags, func(fd int) error {
 		for {
 			n, err := read(fd, fs.buffer)
 			if err != nil || n == 0 {
 				return err
 			}
-			use(fs.buffer[:n])
+			if err := use(fs.buffer[:n]); err != nil {
+				return err
+			}
 		}
 	})
 }

@@ -1,11 +1,12 @@
 package workload
 
 import (
-	"errors"
 	"os"
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/syscalls"
 )
 
 // system has the system calls of OSFS. Package os would add calls of its own to each, which would
@@ -27,37 +28,35 @@ type system interface {
 type ordinaryCalls struct{}
 
 func (ordinaryCalls) mkdir(path string) error {
-	_, err := restart(func() (int, error) { return 0, unix.Mkdir(path, 0o755) })
-	return err
+	return syscalls.RestartErr(func() error { return unix.Mkdir(path, 0o755) })
 }
 
 func (ordinaryCalls) unlink(path string) error {
-	_, err := restart(func() (int, error) { return 0, unix.Unlink(path) })
-	return err
+	return syscalls.RestartErr(func() error { return unix.Unlink(path) })
 }
 
 func (ordinaryCalls) lstat(path string) (FileInfo, error) {
 	var st unix.Stat_t
-	_, err := restart(func() (int, error) { return 0, unix.Lstat(path, &st) })
+	err := syscalls.RestartErr(func() error { return unix.Lstat(path, &st) })
 	return FileInfo{Size: st.Size, Dir: st.Mode&unix.S_IFMT == unix.S_IFDIR}, err
 }
 
 func (ordinaryCalls) open(path string, flags int) (int, error) {
-	return restart(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, 0o644) })
+	return syscalls.Restart(func() (int, error) { return unix.Open(path, flags|unix.O_CLOEXEC, 0o644) })
 }
 
 func (ordinaryCalls) close(fd int) error { return os.NewSyscallError("close", unix.Close(fd)) }
 
 func (ordinaryCalls) read(fd int, p []byte) (int, error) {
-	return restart(func() (int, error) { return unix.Read(fd, p) })
+	return syscalls.Restart(func() (int, error) { return unix.Read(fd, p) })
 }
 
 func (ordinaryCalls) write(fd int, p []byte) (int, error) {
-	return restart(func() (int, error) { return unix.Write(fd, p) })
+	return syscalls.Restart(func() (int, error) { return unix.Write(fd, p) })
 }
 
 func (ordinaryCalls) entries(fd int, p []byte) (int, error) {
-	return restart(func() (int, error) { return unix.ReadDirent(fd, p) })
+	return syscalls.Restart(func() (int, error) { return unix.ReadDirent(fd, p) })
 }
 
 func (ordinaryCalls) forget(path string) error {
@@ -85,13 +84,4 @@ func (c ordinaryCalls) forgetTree(path string) error {
 		}
 		return c.forget(path)
 	})
-}
-
-// restart repeats a system call interrupted by a signal, such as the runtime's own for preemption.
-func restart(call func() (int, error)) (int, error) {
-	for {
-		if n, err := call(); !errors.Is(err, unix.EINTR) {
-			return n, err
-		}
-	}
 }

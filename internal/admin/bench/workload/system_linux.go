@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/syscalls"
 )
 
 // NewOSFS is NewSharedOSFS for a machine that only runs the benchmark.
@@ -82,7 +84,7 @@ func transfer(call uintptr, fd int, p []byte) (int, error) {
 }
 
 func raw(call func() (uintptr, uintptr, unix.Errno)) (int, error) {
-	return restart(func() (int, error) {
+	return syscalls.Restart(func() (int, error) {
 		n, _, errno := call()
 		if errno != 0 {
 			return 0, errno
