@@ -241,6 +241,9 @@ type operatorCommand interface {
 }
 
 func (c *command) dispatch(p *process) error {
+	if err := c.refuseCopy(); err != nil {
+		return err
+	}
 	if name := commandName(c.Context); c.isServer() || name == "up" {
 		stop, err := profiles.Serve(p.ctx, name)
 		if err != nil {

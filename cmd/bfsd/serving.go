@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"bfsd/internal/admin/doctor"
-	"bfsd/internal/admin/supervisor"
 	"bfsd/internal/cluster/certs"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/server"
 	"bfsd/internal/server/callers"
 	"bfsd/replica/config"
@@ -40,14 +39,15 @@ func (f frontendFlags) frontend() server.Frontend {
 	return server.Frontend{
 		Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4, TLS: f.TLS, TLSDir: f.TLSDir,
 		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, AnyPort: f.NoReservedPorts || !f.ReservedPorts},
-		Copy:    os.Getenv(supervisor.CopyEnv),
 	}
 }
 
 // options are those of a replica or gateway on this machine's network.
 func (f frontendFlags) options(p *process, cluster *config.Cluster, path, keyFile string) server.Options {
 	f.TLSDir = cmp.Or(f.TLSDir, filepath.Join(filepath.Dir(keyFile), certs.Dir))
-	return server.Options{Cluster: cluster, Config: path, Frontend: f.frontend(), Metrics: newRegistry(), Log: p.log, Loading: p.loading, Diagnose: doctor.ForPage(path)}
+	frontend := f.frontend()
+	frontend.Copy = clusterdir.RecordedCopy(filepath.Dir(path)).Name
+	return server.Options{Cluster: cluster, Config: path, Frontend: frontend, Metrics: newRegistry(), Log: p.log, Loading: p.loading, Diagnose: doctor.ForPage(path)}
 }
 
 // newRegistry returns a registry with the metrics that every process has.

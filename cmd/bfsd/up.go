@@ -65,7 +65,11 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 	}
 	defer local.Close()
 	// The others are in cluster.toml or in the export policy, or only for a new cluster.
-	if err := clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files", "take-over", "nfs-clients", "squash"), local.Copy); err != nil {
+	err = clusterdir.RecordUp(c.Dir, givenFlags(line, "dir", "replicas", "durability", "max-bytes", "max-files", "take-over", "nfs-clients", "squash"), local.Copy)
+	if err != nil && local.Copy != clusterdir.RecordedCopy(c.Dir) { // the processes learn from the record whether they serve a copy
+		return err
+	}
+	if err != nil {
 		p.log.Warn("advice to start this cluster will lack its flags", "err", err)
 	}
 	return c.serve(p, local)

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"bfsd/files"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
@@ -70,4 +72,38 @@ func TestACopyLeavesTheAddressesOfItsOriginal(t *testing.T) {
 			t.Errorf("the copy listens at the original's %s", address)
 		}
 	}
+}
+
+func TestNothingInAFreshCopyReachesTheOriginal(t *testing.T) {
+	tier.Check(t)
+	s, top := harness.Local(t), t.TempDir()
+	original, copied := filepath.Join(top, "original"), filepath.Join(top, "copy")
+	up, _ := harness.StartUp(s, original)
+	up.Stop()
+	store, disk := filepath.Join(original, "replica-1", "store"), filepath.Join(top, "disk")
+	kit.Must(t, os.Rename(store, disk), os.Symlink(disk, store))
+	kit.Output(t, exec.Command("cp", "-a", original, copied))
+	file := filepath.Join(copied, "cluster.toml")
+	refuses := func(line, want string) {
+		t.Helper()
+		cmd := s.Command(kit.Within(t, 20*time.Second), strings.Fields(line)...)
+		cmd.Dir = copied
+		said, err := cmd.CombinedOutput()
+		if err == nil || !strings.Contains(string(said), want) {
+			t.Errorf("bfsd %s: %v\n%s", line, err, said)
+		}
+	}
+	for _, line := range []string{
+		"snapshot delete --all", "status", "doctor", "wait", "put --key k . /", "backup create -o b.tar", "mirror --dir m",
+		"gateway --key k", "replica --id 0", "deploy", "member list", "init --replace 0 --dir .",
+	} {
+		refuses(line, "is a copy of "+original)
+	}
+	_, err := files.Open(t.Context(), files.Options{Config: file, Key: "k"})
+	if err == nil || !strings.Contains(err.Error(), "is a copy of "+original) {
+		t.Errorf("package files: %v", err)
+	}
+	refuses("up --dir . --nfs "+s.Addr(s.NFSPort()), "cp -aL")
+	refuses("set-aside --dir replica-1", "cp -aL")
+	s.Run("backup", "create", "--config", file, "--stopped", "0", "-o", filepath.Join(top, "cold.tar"))
 }

@@ -64,7 +64,7 @@ func (c *Cluster) start(name string, home clusterdir.Home, args ...string) error
 	// stopProcesses and the lifeline end the processes, not a context: a replica is signalled, then
 	// waited for.
 	cmd := exec.Command(self, args...) //nolint:noctx // see above
-	Tie(cmd, c.lifeline, slices.Concat(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config), []string{CopyEnv + "=" + c.Copy.Name}))
+	Tie(cmd, c.lifeline, slices.Concat(goruntime.Environ(len(c.own)+1), sizing.SharedMemory(c.Config)))
 	cmd.ExtraFiles = append(cmd.ExtraFiles, c.inherited)
 	if p.Process, err = child.Start(name, cmd, log); err != nil {
 		log.Close()
@@ -138,6 +138,3 @@ func WithLifeline(ctx context.Context) context.Context {
 	}()
 	return ctx
 }
-
-// CopyEnv gives each process its server.Frontend.Copy. It is no flag, because only bfsd up sets it.
-const CopyEnv = "BFSD_UP_COPY"

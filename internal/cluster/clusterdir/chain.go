@@ -74,7 +74,10 @@ func OpenChain(file *config.Cluster, configPath string) (*follow.Keeper, error) 
 // gone by now.
 func LearnNearby(epochs *follow.Keeper, configPath string) error {
 	here := filepath.Dir(configPath)
-	dirs := slices.Concat([]string{here, "/var/lib/bfsd-gateway"}, subdirectories(here), subdirectories("/var/lib/bfsd"))
+	dirs := append([]string{here}, subdirectories(here)...)
+	if RecordedCopy(here) == (Copy{}) { // a copy would follow the units to the original's replicas
+		dirs = slices.Concat(dirs, []string{"/var/lib/bfsd-gateway"}, subdirectories("/var/lib/bfsd"))
+	}
 	for _, dir := range dirs {
 		if err := learn(epochs, Chain(dir, epochs.Chain().Cluster())); err != nil {
 			return err

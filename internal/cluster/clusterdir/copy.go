@@ -1,11 +1,18 @@
 package clusterdir
 
 import (
+	"context"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
+	"golang.org/x/sys/unix"
+
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
 
@@ -19,19 +26,19 @@ type Copy struct {
 // if the same cluster is still at the recorded place. nfs is the address at which it is to serve now.
 func FindCopy(dir string, cluster *config.Cluster, nfs string) Copy {
 	s, ok := readStarted(filepath.Join(dir, upStarted))
+	fresh := Copy{Of: s.Place, Name: dir}
 	switch {
 	case ok && s.Place == "" && s.hadOtherPort(nfs): // releases before 0.11 record no place
 		return Copy{Name: dir}
-	case s.Place != "" && holdsTwin(s.Place, dir, cluster):
-		return Copy{Of: s.Place, Name: dir}
+	case fresh.Original(dir, cluster) != nil:
+		return fresh
 	}
 	return s.Copy
 }
 
 // IsNew reports whether FindCopy has found a copy that has not yet run as this one in a directory.
 func (c Copy) IsNew(dir string) bool {
-	s, _ := readStarted(filepath.Join(dir, upStarted))
-	return c != Copy{} && c != s.Copy
+	return c != Copy{} && c != RecordedCopy(dir)
 }
 
 // hadOtherPort reports whether the recorded address has the host of another one, but not its port.
@@ -47,13 +54,88 @@ func (s started) hadOtherPort(nfs string) bool {
 	return host == hostBefore && port != portBefore && portBefore != "0"
 }
 
-// holdsTwin reports whether a place is not a directory itself, but has the same cluster.
-func holdsTwin(place, dir string, cluster *config.Cluster) bool {
-	there, errThere := os.Stat(place)
-	here, errHere := os.Stat(dir)
-	if errThere != nil || errHere != nil || os.SameFile(there, here) {
-		return false
+// Original returns the cluster.toml of the original, or nil if that is not in its place any more.
+func (c Copy) Original(dir string, cluster *config.Cluster) *config.Cluster {
+	if c.Of == "" || !OfUp(c.Of) || isSameFile(c.Of, dir) {
+		return nil
 	}
-	other, err := config.Load(filepath.Join(place, "cluster.toml"))
-	return err == nil && other.ID == cluster.ID
+	other, err := config.Load(filepath.Join(c.Of, "cluster.toml"))
+	if err != nil || other.ID != cluster.ID {
+		return nil
+	}
+	return other
+}
+
+func isSameFile(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}
+
+// RecordedCopy returns what FindCopy found when bfsd up last started in a directory.
+func RecordedCopy(dir string) Copy {
+	s, _ := readStarted(filepath.Join(dir, upStarted))
+	return s.Copy
+}
+
+// RefuseCopy fails if a cluster.toml lies in a copy of a directory of bfsd up, and leads to the
+// original's replicas. Both have the same keys, so the replicas cannot tell. Code that uses the
+// addresses in that file must call it first. It leaves a bad file for the caller to report.
+func RefuseCopy(configPath string) error {
+	// The file may be a link into a copy, or a copied link to a file elsewhere.
+	for _, dir := range slices.Compact([]string{resolve(filepath.Dir(configPath)), filepath.Dir(resolve(configPath))}) {
+		if err := refuseCopyIn(dir, configPath); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func refuseCopyIn(dir, configPath string) error {
+	s, ok := readStarted(filepath.Join(dir, upStarted))
+	isOriginal := s.Copy == Copy{} && isSameFile(s.Place, dir)
+	if !ok || isOriginal {
+		return nil
+	}
+	cluster, err := config.Load(configPath)
+	if err != nil {
+		return nil
+	}
+	start := "bfsd up --dir " + terminal.Quote(dir) + " --nfs HOST:PORT"
+	if (Copy{Of: s.Place}).Original(dir, cluster) != nil {
+		return fmt.Errorf("%s is a copy of %s that has not run yet, so its cluster.toml still leads to the original. Start the copy first, at another port: %s. If you mean the original, use %s",
+			dir, s.Place, start, filepath.Join(s.Place, "cluster.toml"))
+	}
+	// The original may have moved, lie on another machine, or have got the ports of its stopped copy.
+	if addr := findImpostor(dir, cluster); addr != "" {
+		return fmt.Errorf("the replicas in %s do not run, but another cluster listens at their address %s. If this is a copy of its directory, you would act on the original. Start these replicas first, at another port: %s",
+			dir, addr, start)
+	}
+	return nil
+}
+
+// probeTimeout is how long addresses that do not answer can delay findImpostor.
+const probeTimeout = time.Second
+
+// findImpostor returns an address that answers although its replica has its key and its data in
+// dir, where nothing runs; "" if there is none.
+func findImpostor(dir string, cluster *config.Cluster) string {
+	dialer := net.Dialer{Deadline: time.Now().Add(probeTimeout)}
+	for _, r := range cluster.Replicas {
+		place := DefaultPlace(cluster, filepath.Join(dir, "cluster.toml"), r.ID)
+		if !HasRun(place.Dir) || unix.Access(place.KeyFile, unix.R_OK) != nil || place.RanElsewhere() {
+			continue
+		}
+		conn, err := dialer.DialContext(context.Background(), "tcp", r.Peer)
+		if err != nil {
+			continue
+		}
+		conn.Close()
+		// InUse comes last: it holds a free lock for a moment, which could fail a replica's start.
+		if InUse(dir) || slices.ContainsFunc(Homes(dir), func(h Home) bool { return InUse(h.Dir) }) {
+			return ""
+		}
+		return r.Peer
+	}
+	return ""
 }

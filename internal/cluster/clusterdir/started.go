@@ -24,7 +24,7 @@ type started struct {
 	Flags []string `json:"flags,omitempty"` // each --NAME=VALUE; without those that name the paths below
 
 	// Only for bfsd up.
-	Place string `json:"place,omitempty"` // the absolute path of the cluster's directory
+	Place string `json:"place,omitempty"` // the cluster's directory, absolute and without symbolic links
 	Copy  Copy   `json:"copy,omitzero"`
 
 	// Only for a replica.
@@ -101,7 +101,7 @@ const upStarted = "started-up"
 // RecordUp notes the flags with which bfsd up runs the cluster in a directory, for UpCommand, and
 // what FindCopy has found.
 func RecordUp(dir string, flags []string, found Copy) error {
-	if err := (started{Flags: flags, Place: dir, Copy: found}).write(filepath.Join(dir, upStarted)); err != nil {
+	if err := (started{Flags: flags, Place: resolve(dir), Copy: found}).write(filepath.Join(dir, upStarted)); err != nil {
 		return fmt.Errorf("recording how the cluster was started: %w", err)
 	}
 	return nil
