@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,5 +39,21 @@ func TestTheWarningAboutSpaceSaysWhatSnapshotsHold(t *testing.T) {
 		if namesSnapshots != (c.held != "") || strings.Contains(advice, "bfsd resize") != (c.warning != "") {
 			t.Errorf("with %v: %s", &c.use, advice)
 		}
+	}
+}
+
+func TestStatusAndDoctorWarnOfGrowingSnapshots(t *testing.T) {
+	const warning, held = "snapshots will fill the file system in about 9 hours", "Snapshots hold 1.0 GiB"
+	p := newPatient(t)
+	for i := range p.statuses {
+		p.statuses[i].Files = &observe.FileUse{Bytes: 2 << 30, BytesMax: 4 << 30, FilesMax: 9, SnapshotBytes: 1 << 30, FullInSeconds: 9 * 3600}
+	}
+	p.status(warning, held)
+	p.x.group(t.Context())
+	warns := func(f Finding) bool {
+		return f.Severity == Warning && strings.Contains(f.What, warning) && strings.Contains(f.Advice, held)
+	}
+	if !slices.ContainsFunc(p.x.findings, warns) {
+		t.Errorf("doctor finds %v", p.x.findings)
 	}
 }
