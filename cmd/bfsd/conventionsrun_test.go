@@ -203,6 +203,7 @@ func TestTheTimeoutEndsEveryCommandOnTime(t *testing.T) {
 	cliOK(t, "gateway", "add", "mover", "--squash", "none")
 	cliOK(t, "gateway", "add", "desk")
 	up.Stop()
+	kit.Must(t, os.Remove("started-up")) // or each command would refuse its copy of the directory at once
 	cluster, err := config.Load("cluster.toml")
 	kit.Must(t, err)
 	for _, r := range cluster.Replicas {

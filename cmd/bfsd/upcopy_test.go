@@ -90,7 +90,7 @@ func TestNothingInAFreshCopyReachesTheOriginal(t *testing.T) {
 		cmd.Dir = copied
 		said, err := cmd.CombinedOutput()
 		if err == nil || !strings.Contains(string(said), want) {
-			t.Errorf("bfsd %s: %v\n%s", line, err, said)
+			t.Fatalf("bfsd %s: %v\n%s", line, err, said)
 		}
 	}
 	for _, line := range []string{

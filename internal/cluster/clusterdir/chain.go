@@ -73,17 +73,20 @@ func OpenChain(file *config.Cluster, configPath string) (*follow.Keeper, error) 
 // in the directories there, and in those of the systemd units. All addresses in that file may be
 // gone by now.
 func LearnNearby(epochs *follow.Keeper, configPath string) error {
-	here := filepath.Dir(configPath)
-	dirs := append([]string{here}, subdirectories(here)...)
-	if RecordedCopy(here) == (Copy{}) { // a copy would follow the units to the original's replicas
-		dirs = slices.Concat(dirs, []string{"/var/lib/bfsd-gateway"}, subdirectories("/var/lib/bfsd"))
-	}
-	for _, dir := range dirs {
+	for _, dir := range nearbyDirs(filepath.Dir(configPath)) {
 		if err := learn(epochs, Chain(dir, epochs.Chain().Cluster())); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func nearbyDirs(here string) []string {
+	own := append([]string{here}, subdirectories(here)...)
+	if RecordedCopy(here) != (Copy{}) { // the units' chains would lead it to the original's replicas
+		return own
+	}
+	return slices.Concat(own, []string{"/var/lib/bfsd-gateway"}, subdirectories("/var/lib/bfsd"))
 }
 
 // Proven follows the changes of replicas that a cluster file can prove by the links in some files,

@@ -4,6 +4,7 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -97,6 +98,18 @@ func TestACopyIsRefusedWhileAnotherClusterHasItsAddresses(t *testing.T) {
 	defer release()
 	u.refuses("copy/cluster.toml", true)
 	u.refuses("moved/cluster.toml", false)
+}
+
+func TestACopyLearnsNoChangeOfReplicasFromServices(t *testing.T) {
+	u := newUpDir(t)
+	u.sh("cp -a original copy")
+	u.start("copy")
+	for name, want := range map[string]bool{"original": true, "copy": false} {
+		dirs := nearbyDirs(u.path(name))
+		if slices.Contains(dirs, "/var/lib/bfsd-gateway") != want {
+			t.Errorf("the %s learns from %q", name, dirs)
+		}
+	}
 }
 
 func TestHonestDirectoriesAreNoCopies(t *testing.T) {
