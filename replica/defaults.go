@@ -24,6 +24,7 @@ type fullService interface {
 	optional.Chainer
 	optional.Watchable
 	optional.Meter
+	optional.Timer
 	offers() offers
 }
 
@@ -64,6 +65,7 @@ type parts struct {
 	optional.Chainer
 	optional.Watchable
 	optional.Meter
+	optional.Timer
 }
 
 func (c *completed) offers() offers { return c.own }
@@ -88,6 +90,7 @@ func withDefaults(s Service) fullService {
 	c.Chainer, _ = part[optional.Chainer](s, d)
 	c.Watchable, _ = part[optional.Watchable](s, d)
 	c.Meter, _ = part[optional.Meter](s, d)
+	c.Timer, _ = part[optional.Timer](s, d)
 	return c
 }
 
@@ -138,3 +141,5 @@ func (defaults) ReadyRules() uint32                     { return 0 }
 func (defaults) AllowRules(_, _ uint32)                 {}
 func (defaults) ChoiceRules([]byte) uint32              { return 0 }
 func (defaults) Place(wire.Digest) []byte               { return nil }
+func (defaults) ChoiceTime([]byte) int64                { return 0 }
+func (defaults) Clock() int64                           { return 0 }

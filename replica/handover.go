@@ -8,6 +8,7 @@ import (
 
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/internal/origin"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/transport"
@@ -36,6 +37,11 @@ func (n *Node) handOver(ctx context.Context) error {
 		}
 		committed.Release()
 	}
+	if n.disk.store != nil && rootOf(n.service) != next.Epoch.Start().Root {
+		if err := n.awaitOrigin(ctx.Done(), n.origin, next, ring); err != nil {
+			return err
+		}
+	}
 	return n.beginEpoch(ctx, old.cluster, next, ring)
 }
 
@@ -43,6 +49,7 @@ func (n *Node) handOver(ctx context.Context) error {
 // use the service or the store.
 func (n *Node) beginEpoch(ctx context.Context, from, to *config.Cluster, ring *auth.Keyring) error {
 	began, start := time.Now(), to.Epoch.Start()
+	n.firstBatch = origin.FirstBatch{}
 	n.service.EnterEpoch(to.Epoch.Number, to.N())
 	rec := pbft.Recovered{Stable: start, Lacking: rootOf(n.service) != start.Root, Doubt: &pbft.Doubt{New: true, Nonce: store.NewNonce()}}
 	var first Snapshot

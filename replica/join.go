@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
+	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
 
@@ -103,9 +105,11 @@ func (j *newcomer) run(ctx context.Context) (err error) {
 	err = ErrReopen //nolint:wastedassign // the result if a lost page ends the call
 	defer j.disk.stopAtLostPage()
 	j.loading.Begin(observe.RejoinNone, 0)
+	ctx, cancel := j.origin.Until(ctx)
+	defer cancel()
 	for cluster := j.cluster; ; {
 		if err := j.follow(ctx, cluster); err != nil {
-			return err
+			return cmp.Or(j.explainConflict(j.origin), err)
 		}
 		cluster = j.options.Epochs.Chain().Cluster()
 		switch ring, err := j.options.Rekey(cluster); {
@@ -122,7 +126,12 @@ func (j *newcomer) follow(ctx context.Context, cluster *config.Cluster) error {
 	o := &j.options
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	remote, lasts, err := transfer.Connect(ctx, transfer.RemoteOptions{Cluster: cluster, Epochs: o.Epochs, Identity: o.Keys.Identity(), Dial: o.Dial, Log: j.log})
+	remote, lasts, err := transfer.Connect(ctx, transfer.RemoteOptions{
+		Cluster: cluster, Epochs: o.Epochs, Identity: o.Keys.Identity(), Dial: o.Dial, Log: j.log,
+		Filter: func(links *transport.Transport) func(wire.Principal, []byte) bool {
+			return j.origin.NewGate(links, cluster.N()).Admit
+		},
+	})
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func StoreOwner(cluster *config.Cluster, id wire.ReplicaID) []byte {
 // with its root; its certificate, verified again because the disk may have corrupted it; and the log's records. A
 // damaged store is set aside, and so is one that stays unreadable (spare.go). The replica then starts with a new one, in
 // doubt: it can fetch all state from the others, but not its own past votes (pbft, rejoin.go).
-func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (rec pbft.Recovered, stable *pinnedState, err error) {
 	if st.cluster.Durability == config.Memory {
 		if st.founding() && st.cluster.Genesis != nil {
 			rec, stable, err = st.begin(o.Genesis)
@@ -32,7 +32,7 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 	}
 	so := store.Options{
 		Dir: o.StoreDir, Durability: store.Durability(st.cluster.Durability), Owner: StoreOwner(st.cluster, st.self), FS: o.StoreFS,
-		Epoch: st.cluster.Epoch.Number,
+		Epoch: st.cluster.Epoch.Number, LeavesEpoch: leavesEpoch,
 		Rules: st.service.SupportedRules(), Log: st.log, Damaged: func(err error) { st.mends.rewrite(nil, err) }, Fatal: func(err error) {
 			st.storeFailed(err)
 			select { // the caller must not continue as if the write had succeeded
@@ -71,7 +71,8 @@ func (st *storage) openStore(o Options) (rec pbft.Recovered, stable *pinnedState
 // readStore opens a store and reads what the start needs. The error is a *store.DamageError if the caller should retry
 // with a new store.
 func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
-	if st.store, err = store.Open(so); errors.Is(err, store.ErrRules) {
+	st.store, err = store.Open(so)
+	if errors.Is(err, store.ErrRules) || errors.Is(err, ErrBegunTwice) || errors.Is(err, ErrReopen) || errors.Is(err, errStopped) {
 		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
 	} else if errors.Is(err, store.ErrEpoch) {
 		return rec, nil, fmt.Errorf("replica %d: %w; its chain of epochs is lost: keep the store, and start the replica when it reaches "+
@@ -83,6 +84,9 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 	}
 	if rec, stable, err = st.recoverState(genesis); err == nil {
 		err = errors.Join(st.store.Serve(), st.dropStaleSpare())
+	}
+	if err == nil {
+		err = st.loadOrigin(rec)
 	}
 	if err == nil {
 		rec.Doubt, err = st.doubt(so)

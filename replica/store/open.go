@@ -144,6 +144,11 @@ func (s *Store) open(o Options) error {
 	if err := s.verify(o, found, meta.Seq); err != nil || o.ReadOnly {
 		return err
 	}
+	if o.Epoch > s.epoch && o.LeavesEpoch != nil {
+		if err := o.LeavesEpoch(s); err != nil {
+			return err
+		}
+	}
 	return s.EnterEpoch(o.Epoch)
 }
 

@@ -33,6 +33,9 @@ type Options struct {
 	// Epoch is the caller's. A store of an earlier one enters it (EnterEpoch), and one of a later one
 	// is refused. ReadOnly ignores it.
 	Epoch uint64
+	// LeavesEpoch is called before Open drops the log of an earlier epoch. It may only read the store.
+	// Its error ends Open. nil: nobody objects.
+	LeavesEpoch func(*Store) error
 	// Lost is the damage of the store that this one replaces; nil: it replaces none.
 	Lost *DamageError
 	// Fatal is called when the disk no longer accepts writes, because the replica's votes would not be durable. It must
@@ -109,6 +112,7 @@ const (
 	prefixEnd       = 'e'
 	prefixFormat    = 'f'
 	prefixEpoch     = 'g'
+	prefixOrigin    = 'h'
 	prefixIdentity  = 'i'
 	prefixLeak      = 'k'
 	prefixBitmap    = 'l'

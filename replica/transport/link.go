@@ -26,6 +26,9 @@ type link struct {
 
 	complaint Complaint // the peer's
 
+	greeting *atomic.Pointer[[]byte] // the transport's; nil: this peer gets none
+	greeted  *[]byte                 // the one that was sent last; the writer owns it
+
 	bulkEnd atomic.Uint64 // meter.out after the last bytes of a bulky frame
 
 	retired atomic.Bool // replaced by a newer link
@@ -109,6 +112,9 @@ func (l *link) write() error {
 	if spoken(l.conn) < partsVersion {
 		most = math.MaxInt32
 	}
+	if err := l.greet(w); err != nil {
+		return fmt.Errorf("writing: %w", err)
+	}
 	var frames [][]byte
 	for {
 		var p part
@@ -116,10 +122,12 @@ func (l *link) write() error {
 		if frames, p, ok = l.peer.queue.take(l, frames, most); !ok {
 			return errReplaced // or closed, with its reason already set
 		}
-		var err error
-		if p.frame == nil && !slices.ContainsFunc(frames, isBulky) {
+		err := l.greet(w)
+		switch {
+		case err != nil:
+		case p.frame == nil && !slices.ContainsFunc(frames, isBulky):
 			err = writeAll(w, frames, p)
-		} else {
+		default:
 			err = l.meter.gather(func() error { return writeAll(w, frames, p) })
 			l.bulkEnd.Store(l.meter.out.Load())
 		}

@@ -4,6 +4,6 @@ package transport
 
 // Only for the test of a rolling upgrade: a release that no longer speaks its predecessor's version.
 const (
-	oldest = 10
-	newest = 10
+	oldest = 11
+	newest = 11
 )

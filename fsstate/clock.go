@@ -1,0 +1,5 @@
+package fsstate
+
+// Clock returns the clock of the order (PROTOCOL.md, "Time"). It is at least the agreed time of each
+// change in the state.
+func (fs *FS) Clock() Time { return fs.state.Last }
