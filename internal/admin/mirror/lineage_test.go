@@ -74,6 +74,71 @@ func TestASecondMirrorDoesNotHideThatTheClusterWentBack(t *testing.T) {
 	}
 }
 
+// The stale one of two copies still finds its mark after a rollback, and so runs.
+func TestACopyDoesNotHideThatTheClusterWentBack(t *testing.T) {
+	for _, staleIsCopy := range []bool{false, true} {
+		c, stale, current := newCluster(t, 64), t.TempDir(), t.TempDir()
+		kit.Must(t, c.run(stale), os.CopyFS(current, os.DirFS(stale)))
+		if staleIsCopy {
+			stale, current = current, stale
+		}
+		disks := c.fs.Snapshot()
+		kit.Must(t, c.run(current))
+		c.fs.Rollback(disks)
+		kit.Must(t, c.run(stale), c.run(stale))
+		if err := c.run(current); !errors.Is(err, ErrWentBack) {
+			t.Errorf("the stale one is the copy: %v; the other one says %v", staleIsCopy, err)
+		}
+	}
+}
+
+// Two copies take turns at one path, as disks do at a mount point.
+func TestACopyAtTheSamePathDoesNotHideIt(t *testing.T) {
+	c, dir := newCluster(t, 64), t.TempDir()
+	path, original, copied := filepath.Join(dir, "mirror"), filepath.Join(dir, "original"), filepath.Join(dir, "copy")
+	kit.Must(t, c.run(path), os.CopyFS(copied, os.DirFS(path)))
+	disks := c.fs.Snapshot()
+	kit.Must(t, c.run(path), os.Rename(path, original))
+	c.fs.Rollback(disks)
+	kit.Must(t, os.Rename(copied, path), c.run(path), os.Rename(path, copied), os.Rename(original, path))
+	if err := c.run(path); !errors.Is(err, ErrWentBack) {
+		t.Error(err)
+	}
+}
+
+func TestAMirrorLeavesItsPairToACloneOfItsMachine(t *testing.T) {
+	c, dir := newCluster(t, 64), t.TempDir()
+	kit.Must(t, c.run(dir))
+	first, err := readHead(dir)
+	kit.Must(t, err)
+	runClone := func() error {
+		_, err := c.order(first.Mark.Slot)
+		return err
+	}
+	kit.Must(t, runClone())
+	disks := c.fs.Snapshot()
+	kit.Must(t, c.run(dir))
+	c.fs.Rollback(disks)
+	kit.Must(t, runClone())
+	if err := c.run(dir); !errors.Is(err, ErrWentBack) {
+		t.Error(err)
+	}
+}
+
+// There is only one pair, so a second claim would end in the shared slot.
+func TestAMirrorKeepsItsPair(t *testing.T) {
+	c, dir, link := newCluster(t, firstPair+2), t.TempDir(), filepath.Join(t.TempDir(), "link")
+	kit.Must(t, c.run(dir), c.run(dir), os.Symlink(dir, link), c.run(link))
+	m, _ := c.copyTo(dir) // it is killed after its mark
+	kit.Must(t, m.Mark(backupKey, c.slots, c.order))
+	m.Close()
+	kit.Must(t, c.run(dir))
+	h, err := readHead(dir)
+	if err != nil || h.Mark.Slot != firstPair {
+		t.Errorf("the mark is %+v: %v", h.Mark, err)
+	}
+}
+
 func TestAMirrorOfRelease05NoticesItBesideANewOne(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		c, old := newCluster(t, 64), t.TempDir()

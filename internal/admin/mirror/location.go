@@ -1,0 +1,38 @@
+package mirror
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// locate returns a digest that differs between a mirror and its copy. A copy of the files has
+// another directory of nodes. A copy of the whole disk is at another path or on another machine.
+//
+// The digest must seldom change otherwise, because each change uses up a pair of slots. So it leaves
+// out the host name and the device number, which change with each container and each USB port.
+func (m *Mirror) locate() (string, error) {
+	path, err := filepath.Abs(m.log.dir)
+	if err != nil {
+		return "", err
+	}
+	path, err = filepath.EvalSymlinks(path)
+	if err != nil {
+		return "", err
+	}
+	birth, err := birthOf(path)
+	if err != nil {
+		return "", fmt.Errorf("looking at %s: %w", path, err)
+	}
+	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", machine, path, birth))
+	return fmt.Sprintf("%x", sum[:16]), nil
+}
+
+func inodeOf(path string) (uint64, error) {
+	var st syscall.Stat_t
+	err := syscall.Stat(path, &st)
+	return st.Ino, err
+}
