@@ -8,11 +8,11 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-func TestOnlyAnArchiveWithAChainHasTheSecondVersion(t *testing.T) {
+func TestTheChainComesBackAndIsSealed(t *testing.T) {
 	tier.Slow(t)
 	fs := newBuild(t).fs
-	if plain := archive(t, fs); bytes.Contains(plain, []byte(chainPath)) || bytes.Contains(plain, []byte("version = 2")) {
-		t.Error("an archive without a chain has the new format")
+	if plain := archive(t, fs); bytes.Contains(plain, []byte(chainPath)) {
+		t.Error("an archive without a chain has its entry")
 	}
 	s := fs.Snapshot()
 	m := manifestOf(s)
@@ -29,7 +29,7 @@ func TestOnlyAnArchiveWithAChainHasTheSecondVersion(t *testing.T) {
 		}
 	}
 	for i := range bytes.Index(data, []byte(statePath)) {
-		data[i] ^= 3 // also makes version 1 of version 2
+		data[i] ^= 3
 		if _, err := Read(bytes.NewReader(data), Options{}); !errors.Is(err, ErrDamaged) {
 			t.Errorf("with byte %d wrong: %v", i, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/pelletier/go-toml/v2"
@@ -20,16 +21,25 @@ type Manifest struct {
 	Certificate [][]byte // proof of Root: opaque here
 	Taken       time.Time
 	Lost        uint64      // bytes in bad blocks, for which the archive has zeros
+	Missing     uint64      // the first batch of a stopped replica's log that its disk lacked; 0: none
 	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
 	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
 
 	Level fsop.Rules // Write sets it to the state's, if that is above levelUnnamed
+
+	oldVersion int  // of an archive of version 1 or 2 that was read; else 0
+	chained    bool // the archive has the entry for Chain
 }
+
+func (m *Manifest) old() bool { return m.oldVersion != 0 }
+
+// unusedName returns a word that is in no file's name, because it depends on all names.
+func (m *Manifest) unusedName() string { return hex.EncodeToString(m.Root[:12]) }
 
 const (
 	format  = "bfsd backup"
-	version = 1
-	// versionChain adds an entry but no field, so earlier releases name the version as their reason.
+	version = 3
+	// versionChain is version 1 with a chain. Later versions have a field for that.
 	versionChain = 2
 	// levelUnnamed is the last feature level that the manifest does not name: its release refuses
 	// unknown fields. No checksum covers the level in the state, so it cannot tell a later release
@@ -44,11 +54,13 @@ const (
 type manifestFile struct {
 	Format  string     `toml:"format"`
 	Version int        `toml:"version" comment:"Format of this archive."`
-	Level   fsop.Rules `toml:"feature_level,omitempty" comment:"Only releases that know it can import this archive."`
-	Taken   time.Time  `toml:"taken" comment:"When bfsd export ran, by its machine's clock."`
+	Level   fsop.Rules `toml:"feature_level,omitempty" comment:"Only releases that know it can restore this archive."`
+	Taken   time.Time  `toml:"taken" comment:"When bfsd backup create ran, by its machine's clock."`
 	Lost    uint64     `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
+	Missing uint64     `toml:"missing_batch,omitempty" comment:"The disk lacked this batch, so all changes from it on are missing."`
+	Chained bool       `toml:"chain,omitempty" comment:"The archive has the entry chain."`
 	stateFile
-	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd backup restore --trust restores."`
+	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd backup restore --drop-unsigned restores."`
 }
 
 // stateFile identifies one state.
@@ -58,10 +70,19 @@ type stateFile struct {
 	Certificate []string `toml:"certificate,multiline" comment:"CHECKPOINT messages in base64, each signed by a replica of the cluster in cluster.toml: they prove the root."`
 }
 
-// manifestHead is part of the format: each release refuses a manifest with other bytes. So it cannot
-// gain the flags --acls --xattrs, which the manual and bfsd backup create --help give to tar.
-const manifestHead = "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n" +
-	"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n"
+// manifestHead is part of the format, like all comments: a reader refuses a manifest with other bytes.
+const manifestHead = "# A bfsd backup: files/ is the tree. bfsd backup verify checks it, and bfsd backup restore makes a new cluster of it.\n" +
+	"# Unpack by hand, on a local disk:  mkdir -m 700 DIR && tar -xpf ARCHIVE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files\n" +
+	"# BusyBox has neither --acls nor --xattrs. bfsd put copies the files into a running cluster, with their ACLs.\n\n"
+
+// oldComments turns the comments into those of versions 1 and 2.
+var oldComments = strings.NewReplacer(
+	manifestHead, "# A bfsd backup: files/ is the tree, for any tar; bfsd import makes a new cluster of it, and checks it first.\n"+
+		"# Unpack by hand:  tar -xpf ARCHIVE -C DIR --strip-components=2 bfsd-backup/files\n\n",
+	"can restore this", "can import this",
+	"When bfsd backup create ran", "When bfsd export ran",
+	"--drop-unsigned", "--trust",
+)
 
 func encodeState(sequence uint64, root [32]byte, certificate [][]byte) stateFile {
 	f := stateFile{Sequence: sequence, Root: hex.EncodeToString(root[:]), Certificate: []string{}}
@@ -88,13 +109,15 @@ func (f *stateFile) decode() (*Checkpoint, error) {
 	return c, nil
 }
 
-func (m *Manifest) encode(chained bool) ([]byte, error) {
+func (m *Manifest) encode() ([]byte, error) {
 	f := manifestFile{
 		Format: format, Version: version, Level: m.Level, Taken: m.Taken.UTC().Truncate(time.Second), Lost: m.Lost,
 		stateFile: encodeState(m.Sequence, m.Root, m.Certificate),
 	}
-	if chained {
-		f.Version = versionChain
+	if m.old() {
+		f.Version = m.oldVersion
+	} else {
+		f.Missing, f.Chained = m.Missing, m.chained
 	}
 	if c := m.Checkpoint; c != nil {
 		f.Checkpoint = new(encodeState(c.Sequence, c.Root, c.Certificate))
@@ -103,7 +126,11 @@ func (m *Manifest) encode(chained bool) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding the manifest: %w", err)
 	}
-	if b = append([]byte(manifestHead), b...); len(b) > manifestMax || len(m.Certificate) > certificateMax {
+	b = append([]byte(manifestHead), b...)
+	if m.old() {
+		b = []byte(oldComments.Replace(string(b)))
+	}
+	if len(b) > manifestMax || len(m.Certificate) > certificateMax {
 		return nil, fmt.Errorf("encoding the manifest: %d bytes with %d signatures; at most %d and %d are read again", len(b), len(m.Certificate), manifestMax, certificateMax)
 	}
 	return b, nil
@@ -119,38 +146,47 @@ func checkRelease(b []byte) error {
 	_ = toml.Unmarshal(b, &f) // decodeManifest reports other faults
 	switch {
 	case f.Format != format:
-	case f.Version > versionChain:
-		return fmt.Errorf("it has version %d of the format, and this bfsd reads up to %d: %w", f.Version, versionChain, fsop.ErrTooOld)
+	case f.Version > version:
+		return fmt.Errorf("it has version %d of the format, and this bfsd reads up to %d: %w", f.Version, version, fsop.ErrTooOld)
 	case f.Level > fsop.RulesNewest:
 		return &fsop.RulesError{Rules: f.Level}
 	}
 	return nil
 }
 
-// decodeManifest accepts only the exact output of encode. chained says that the archive has a chain.
-func decodeManifest(b []byte) (_ *Manifest, chained bool, _ error) {
+// decodeManifest accepts only the exact output of encode.
+func decodeManifest(b []byte) (*Manifest, error) {
 	var f manifestFile
 	if err := toml.NewDecoder(bytes.NewReader(b)).DisallowUnknownFields().Decode(&f); err != nil {
-		return nil, false, fmt.Errorf("reading the manifest: %w", err)
+		return nil, fmt.Errorf("reading the manifest: %w", err)
 	}
 	if f.Format != format {
-		return nil, false, errors.New("reading the manifest: it is not that of a bfsd backup")
+		return nil, errors.New("reading the manifest: it is not that of a bfsd backup")
 	}
-	if chained = f.Version == versionChain; f.Version != version && !chained {
-		return nil, false, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads versions %d and %d", f.Version, version, versionChain)
+	if f.Version < 1 || f.Version > version {
+		return nil, fmt.Errorf("reading the manifest: version %d of the format; this bfsd reads versions 1 to %d", f.Version, version)
 	}
 	c, err := f.decode()
 	if err != nil {
-		return nil, false, err
+		return nil, err
 	}
-	m := &Manifest{Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost, Level: f.Level}
+	m := &Manifest{
+		Sequence: c.Sequence, Root: c.Root, Certificate: c.Certificate, Taken: f.Taken, Lost: f.Lost, Missing: f.Missing, Level: f.Level,
+		chained: f.Chained || f.Version == versionChain,
+	}
+	if f.Version < version {
+		m.oldVersion = f.Version
+	}
 	if f.Checkpoint != nil {
 		if m.Checkpoint, err = f.Checkpoint.decode(); err != nil {
-			return nil, false, err
+			return nil, err
 		}
 	}
-	if again, err := m.encode(chained); err != nil || !bytes.Equal(again, b) {
-		return nil, false, errors.New("reading the manifest: it is not written as bfsd backup create writes it")
+	if m.old() { // releases 0.4 to 0.9 have another name for the command
+		b = bytes.Replace(b, []byte("which bfsd import --trust"), []byte("which bfsd backup restore --trust"), 1)
 	}
-	return m, chained, nil
+	if again, err := m.encode(); err != nil || !bytes.Equal(again, b) {
+		return nil, errors.New("reading the manifest: it is not written as bfsd backup create writes it")
+	}
+	return m, nil
 }
