@@ -12,7 +12,7 @@ func (backupCmd) Help() string {
 	return `A backup is a tar archive of all files and snapshots, signed by the replicas. It survives the loss of the whole cluster.
 
   bfsd backup create --output backup.tar.zst
-  bfsd backup verify backup.tar.zst --trust cluster.toml
+  bfsd backup verify backup.tar.zst
   bfsd backup restore backup.tar.zst --trust cluster.toml --dir new --hosts a,b,c,d
 
 To bring files back in a running cluster, use bfsd snapshot restore. For incremental backups, use bfsd mirror.`

@@ -19,8 +19,9 @@ type backupCreateCmd struct {
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`
 	Stopped  *uint32       `placeholder:"I" help:"Back up the files on the disk of replica I, which must not be running. No other replica is asked."`
 	Mirror   string        `placeholder:"DIR" nonempty:"" help:"Back up the state in this directory of bfsd mirror. That needs no cluster, cluster.toml or key."`
-	Trust    string        `placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify."`
-	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd backup restore accepts it only without --trust."`
+	Trust    string        `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify (default: that of --config, if there is one)."`
+	NoTrust  bool          `xor:"trust" help:"With --mirror: accept a mirror of any cluster."`
+	Snapshot string        `placeholder:"NAME" nonempty:"" help:"Back up only the files of this snapshot. Nobody has signed such a backup, so bfsd backup restore accepts it only with --no-trust."`
 	Dir      string        `placeholder:"DIR" nonempty:"" help:"With --stopped: that replica's data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	JSON     bool          `name:"json" help:"Print the result as one JSON object. With --output - it goes to standard error, like the text."`
 	Timeout  time.Duration `default:"1m" help:"Give up if the replicas have not agreed on a checkpoint after this time (${default}). The copy itself may take longer."`
@@ -30,26 +31,32 @@ type backupCreateCmd struct {
 func (backupCreateCmd) Help() string {
 	return `Writes all files and snapshots of a cluster to a tar archive, while users go on working. Every write that was acknowledged before the backup began is in it. Check it with bfsd backup verify.
 
-bfsd backup restore makes a new cluster from the archive. GNU tar, unlike that of BusyBox, also unpacks its files, without the snapshots:
+bfsd backup restore makes a new cluster from the archive. tar also unpacks its files, without the snapshots:
 
+  mkdir -m 700 DIR
   tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files
+
+Do that as root on a local disk, because tar cannot set ACLs through an NFS 4 mount. bfsd put then copies the files into a running cluster, with their ACLs.
 
 No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Anybody with that key, or the archive, can read every file: keep both like a root password.
 
 The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names. The command fails at once if they do not fit there. --mirror and --stopped need no such copy.
 
-Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged, or damaged: FILE then has the rest, and the losses are named; 1: anything else.`
+Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged or of another cluster, or it is damaged: FILE then has the rest, and the losses are named; 1: anything else.`
 }
 
 func (c backupCreateCmd) Run(p *process) error {
-	if c.Mirror == "" && c.Trust != "" || c.Mirror != "" && (c.Newest || c.Stopped != nil || c.Dir != "") {
-		return exit.With(exit.Usage, errors.New("--trust needs --mirror, which goes with none of --newest, --stopped and --dir"))
+	forMirror, forCluster := c.Trust != "" || c.NoTrust, c.Newest || c.Stopped != nil || c.Dir != ""
+	if (c.Mirror == "" && forMirror) || (c.Mirror != "" && forCluster) {
+		return exit.With(exit.Usage, errors.New("--trust and --no-trust need --mirror, which goes with none of --newest, --stopped and --dir"))
 	}
 	if c.Output == "-" && isTerminal(p.stdout) {
 		return exit.With(exit.Usage, errors.New("--output - would write the archive to this terminal: redirect standard output, or name a file"))
 	}
+	// It can do without a file, because the archive keeps the signatures for bfsd backup verify.
+	trust, _ := trustFlags{c.Trust, c.NoTrust}.trustedFile(c.Config)
 	done, err := dump.Export{
-		Mirror: c.Mirror, Trust: c.Trust,
+		Mirror: c.Mirror, Trust: trust,
 		Config: c.Config, Output: c.Output, Force: c.Force, Newest: c.Newest, Stopped: c.Stopped, Snapshot: c.Snapshot, Dir: c.Dir,
 		Timeout: c.Timeout, Key: c.Key, ReadKey: c.read, Stdout: p.stdout, Progress: p.byteProgress, Tell: p.tell, Log: p.log,
 	}.Run(p.ctx)
@@ -104,7 +111,7 @@ func (c backupCreateCmd) print(p *process, done *dump.Exported) error {
 	}
 	said := c.result(done.At, done.Signers)
 	if c.Snapshot != "" {
-		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only without --trust; taken from %s", c.Snapshot, done.Root[:], said)
+		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only with --no-trust; taken from %s", c.Snapshot, done.Root[:], said)
 	}
 	fmt.Fprintf(out, "%s: %s written, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
 	return nil
@@ -113,15 +120,15 @@ func (c backupCreateCmd) print(p *process, done *dump.Exported) error {
 // result says which state the backup has, what proves it, and what may be missing.
 func (c backupCreateCmd) result(at replica.Stored, signers dump.Signers) string {
 	if signers.None() && c.Stopped != nil {
-		restores := "bfsd backup restore restores them only without --trust"
+		restores := "bfsd backup restore restores them only with --no-trust"
 		if at.Signed == 0 || c.Snapshot != "" {
-			restores = "bfsd backup restore accepts this backup only without --trust"
+			restores = "bfsd backup restore accepts this backup only with --no-trust"
 		}
 		return fmt.Sprintf("batch %d, root %x; the changes after checkpoint %d are as replica %d's disk has them: nobody has signed them, so %s",
 			at.Seq, at.Root[:], at.Signed, *c.Stopped, restores)
 	}
 	if signers.None() && c.Mirror != "" {
-		return fmt.Sprintf("what is left of checkpoint %d, root %x; nobody has signed that, so bfsd backup restore accepts it only without --trust", at.Seq, at.Root[:])
+		return fmt.Sprintf("what is left of checkpoint %d, root %x; nobody has signed that, so bfsd backup restore accepts it only with --no-trust --accept-loss", at.Seq, at.Root[:])
 	}
 	said := fmt.Sprintf("checkpoint %d, root %x, signed by %s", at.Seq, at.Root[:], signers)
 	if c.Newest {

@@ -61,7 +61,7 @@ func TestBackupsGoIntoNobodyElsesFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	before = openedBefore(t, filepath.Join(made, "genesis"))
-	if code, _, errs := cliRun(t, "import", unpacked(t, "testdata/backup-1.tar.gz"), "--dir", made, "--hosts", "a,b,c,d"); code != exit.OK {
+	if code, _, errs := cliRun(t, "import", unpacked(t, "testdata/backup-1.tar.gz"), "--no-trust", "--dir", made, "--hosts", "a,b,c,d"); code != exit.OK {
 		t.Fatal(errs)
 	}
 	isSecret(t, filepath.Join(made, "genesis"), before)

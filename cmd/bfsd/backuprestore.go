@@ -18,6 +18,7 @@ import (
 type backupRestoreCmd struct {
 	archiveFlags
 
+	AcceptLoss     bool          `help:"Restore what is left of an archive that bfsd backup create wrote from a damaged disk or mirror."`
 	Dir            string        `placeholder:"DIR" help:"Write the new cluster here; DIR must not hold one. Required."`
 	Hosts          []string      `placeholder:"HOST" help:"The new replicas' machines, one for each: 4, 7, 10 or 13 names or addresses. Required."`
 	Port           int           `default:"12050" help:"As for bfsd init (${default})."`
@@ -43,7 +44,7 @@ Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd de
 
 The export policy of the old cluster stays in force, for front ends with the same names, and for the client hosts in --nfs-clients and --machines: others may have been revoked since. The command names each export that loses a front end, and the hosts that it leaves out. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
 
-Exit code 0: success; 5: the file is damaged, forged or no backup; 1 or 2: any other error, also if --trust names a file with other keys than those that signed the backup.`
+Exit code 0: success; otherwise as for bfsd backup verify. A backup that fails that check makes no cluster.`
 }
 
 // importCmd is the older name of two commands.
@@ -67,7 +68,11 @@ func (c backupRestoreCmd) Run(p *process) error {
 	if err := flags.checkRestore(uint64(c.MaxBytes), c.MaxFiles); err != nil {
 		return err
 	}
-	job := dump.Import{Archive: c.Archive, Trust: c.Trust, Dir: c.Dir, Tell: p.tell}
+	job, err := c.job(p, "")
+	if err != nil {
+		return err
+	}
+	job.Dir = c.Dir
 	in, err := job.Open()
 	if err != nil {
 		return err
@@ -78,6 +83,9 @@ func (c backupRestoreCmd) Run(p *process) error {
 		return err
 	}
 	v.report.print(p)
+	if err := job.CheckComplete(&v.Manifest); err != nil && !c.AcceptLoss {
+		return err
+	}
 	limits := config.Limits{MaxBytes: uint64(c.MaxBytes), MaxInodes: c.MaxFiles, Duplicates: v.cluster.Limits.Duplicates}
 	cluster, notes, err := dump.NewCluster(p.ctx, clusterdir.Plan(flags), c.Machines, limits, v.cluster, v.State, in.Pages)
 	if err != nil {

@@ -46,7 +46,7 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 	exportTo(t, safe, single, "--key", key, "--snapshot", "monday")
 	up.Stop()
 
-	for _, args := range [][]string{{whole, "--trust", first}, {whole}, {single}} {
+	for _, args := range [][]string{{whole, "--trust", first}, {whole, "--no-trust"}, {single, "--no-trust"}} {
 		cluster, _, out := importHere(t, args[0], args[1:]...)
 		if l := cluster.Limits; l.MaxBytes != 64<<20 || l.MaxInodes != 5000 {
 			t.Errorf("%v: the limits are %+v, want 64 MiB and 5000 files", args, l)
@@ -58,7 +58,7 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 			t.Errorf("%v: payroll has lost its export:\n%s", args, out)
 		}
 	}
-	if _, _, out := importHere(t, whole, "--nfs-clients", "10.0.0.0/8"); !strings.Contains(out, "has nothing for 10.0.0.0/8 of --nfs-clients") {
+	if _, _, out := importHere(t, whole, "--trust", first, "--nfs-clients", "10.0.0.0/8"); !strings.Contains(out, "has nothing for 10.0.0.0/8 of --nfs-clients") {
 		t.Errorf("--nfs-clients has opened an export, or was ignored without a word:\n%s", out)
 	}
 }
@@ -74,7 +74,7 @@ func TestImportHasTheFlagsOfInit(t *testing.T) {
 	if err := os.WriteFile(seal, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--listen", "0.0.0.0", "--recovery-period", "1h", "--seal", seal)
+	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--listen", "0.0.0.0", "--recovery-period", "1h", "--seal", seal)
 	if cluster.Replicas[3].Listen != "0.0.0.0" || cluster.Recovery.PeriodS != 3600 || !strings.Contains(out, "only gateways serve") {
 		t.Errorf("replica %+v, recovery %+v:\n%s", cluster.Replicas[3], cluster.Recovery, out)
 	}

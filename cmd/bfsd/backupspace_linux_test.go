@@ -92,12 +92,12 @@ func TestABackupWithoutTemporarySpaceFailsAtOnceAndItsAdviceWorks(t *testing.T) 
 	for _, source := range [][]string{{"--mirror", roomy + "/mirror"}, {"--stopped", "1"}} {
 		same(source[0], quietly(t, create(append(source, "--output", "-")...)...))
 		quietly(t, create(append(source, "--force", "--output", roomy+"/a.tar.zst")...)...)
-		quietly(t, "backup", "verify", roomy+"/a.tar.zst")
+		quietly(t, "backup", "verify", roomy+"/a.tar.zst", "--no-trust")
 	}
-	quietly(t, "backup", "verify", whole)
+	quietly(t, "backup", "verify", whole, "--trust", conf)
 
 	restore := func(archive, dir string) []string {
-		return []string{"backup", "restore", archive, "--dir", dir + "/new", "--hosts", harness.HostsHere()}
+		return []string{"backup", "restore", archive, "--no-trust", "--dir", dir + "/new", "--hosts", harness.HostsHere()}
 	}
 	for _, archive := range []string{whole, roomy + "/a.tar.zst", roomy + "/mirror"} {
 		code, _, errs := cliRun(t, restore(archive, smallDisk(t, 20))...)
@@ -157,7 +157,7 @@ func TestSnapshotsNeedTheStatedTemporarySpace(t *testing.T) {
 	}{
 		{create, "copies only the snapshot's files", twice},
 		{append(create, "--mirror", roomy+"/mirror"), "TMPDIR", once},
-		{[]string{"backup", "verify", roomy + "/a.tar.zst"}, "TMPDIR", once},
+		{[]string{"backup", "verify", roomy + "/a.tar.zst", "--trust", conf}, "TMPDIR", once},
 	} {
 		t.Setenv("TMPDIR", small)
 		code, out, errs := cliRun(t, tt.args...)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"time"
@@ -14,7 +15,14 @@ import (
 // archiveFlags name a backup to read, and whose signatures count.
 type archiveFlags struct {
 	Archive string `arg:"" placeholder:"ARCHIVE" help:"The file that bfsd backup create wrote, plain or compressed with gzip or zstd; - is standard input. Or the directory of bfsd mirror."`
-	Trust   string `placeholder:"FILE" nonempty:"" help:"A trusted copy of the cluster's cluster.toml, which says whose signatures count. It may be from before bfsd member changed the replicas. Changes that nobody signed (bfsd backup create --stopped) are then left out. Without this flag the copy in the backup is used, which reveals damage but no forgery."`
+	trustFlags
+	DropUnsigned bool `help:"Of a backup from bfsd backup create --stopped, take only the last signed checkpoint, and give up the changes after it."`
+}
+
+// job describes the backup to read. config is as for trustedFile.
+func (f archiveFlags) job(p *process, config string) (dump.Import, error) {
+	trust, err := f.trustedFile(config)
+	return dump.Import{Archive: f.Archive, Trust: trust, DropUnsigned: f.DropUnsigned, Tell: p.tell}, err
 }
 
 type backupVerifyCmd struct {
@@ -23,13 +31,20 @@ type backupVerifyCmd struct {
 }
 
 func (backupVerifyCmd) Help() string {
-	return `Checks every byte of a backup against the digest that f+1 replicas signed, and then the consistency of the file system in it. It needs no cluster and no key, and changes nothing.
+	return `Checks every byte of a backup against the digest that f+1 replicas signed, and then the consistency of the file system in it. It needs the cluster's cluster.toml, but no running cluster and no key, and changes nothing.
 
-Exit code 0: the backup is sound; 5: it is damaged, forged or no backup; 1 or 2: any other error, also if --trust names a file with other keys than those that signed the backup.`
+Exit code 0: the backup is sound; 5: it is damaged, has lost data, is forged, of another cluster, or no backup; 1 or 2: any other error, also if nobody signed all of it, or if the trusted cluster.toml has other keys than those that did.`
 }
 
-func (c backupVerifyCmd) Run(p *process) error {
-	job := dump.Import{Archive: c.Archive, Check: true, Trust: c.Trust, Tell: p.tell}
+func (c backupVerifyCmd) Run(p *process) error { return c.verify(p, "") }
+
+// verify is Run for a command that has --config.
+func (c backupVerifyCmd) verify(p *process, config string) error {
+	job, err := c.job(p, config)
+	if err != nil {
+		return err
+	}
+	job.Check = true
 	in, err := job.Open()
 	if err != nil {
 		return err
@@ -40,10 +55,11 @@ func (c backupVerifyCmd) Run(p *process) error {
 		return err
 	}
 	if c.JSON {
-		return p.printJSON(v.report)
+		err = p.printJSON(v.report)
+	} else {
+		v.report.print(p)
 	}
-	v.report.print(p)
-	return nil
+	return cmp.Or(job.CheckComplete(&v.Manifest), err)
 }
 
 // verifiedBackup is a backup whose contents and signatures have been checked.
@@ -55,16 +71,19 @@ type verifiedBackup struct {
 
 // backupReport is the output of bfsd backup verify --json.
 type backupReport struct {
-	Archive    string    `json:"archive"`
-	Cluster    string    `json:"cluster"`
-	Checkpoint uint64    `json:"checkpoint"`
-	Root       string    `json:"root"`
-	Taken      time.Time `json:"taken"`
-	Inodes     uint64    `json:"inodes"`
-	Bytes      uint64    `json:"bytes"`
-	LostBytes  uint64    `json:"lost_bytes"` // the backup has zeros for them
-	Trusted    bool      `json:"trusted"`    // the file of --trust proves the signatures
-	Signatures string    `json:"signatures"` // in words
+	Archive      string    `json:"archive"`
+	Cluster      string    `json:"cluster"`
+	Checkpoint   uint64    `json:"checkpoint"`
+	Root         string    `json:"root"`
+	Taken        time.Time `json:"taken"`
+	Inodes       uint64    `json:"inodes"`
+	Bytes        uint64    `json:"bytes"`
+	LostBytes    uint64    `json:"lost_bytes"`    // the backup has zeros for them
+	MissingBatch uint64    `json:"missing_batch"` // as for bfsd backup create
+	Trusted      bool      `json:"trusted"`       // the file of --trust proves the signatures
+	Signatures   string    `json:"signatures"`    // in words
+
+	loss string // in words; "" if there is none
 }
 
 func verifyBackup(p *process, job dump.Import, in dump.Source) (*verifiedBackup, error) {
@@ -78,22 +97,21 @@ func verifyBackup(p *process, job dump.Import, in dump.Source) (*verifiedBackup,
 	}
 	m := &b.Manifest
 	if b.Undone {
-		p.tell(fmt.Sprintf("WARNING: --trust leaves out the changes after checkpoint %d, which only one replica's disk had and nobody signed. "+
-			"The files that tar unpacks have them, and are not proved. To restore them too, if you trust that disk, restore without --trust", m.Sequence))
+		p.tell(fmt.Sprintf("--drop-unsigned leaves out the changes after checkpoint %d. The files that tar unpacks have them, and are not proved", m.Sequence))
 	}
 	s := b.State.Snapshot()
 	defer s.Release()
 	bytes, inodes := s.Usage()
 	return &verifiedBackup{b, cluster, backupReport{
 		Archive: job.Archive, Cluster: cluster.ID.String(), Checkpoint: m.Sequence, Root: hex.EncodeToString(m.Root[:]), Taken: m.Taken,
-		Inodes: inodes, Bytes: bytes, LostBytes: m.Lost, Trusted: job.Trust != "", Signatures: signatures,
+		Inodes: inodes, Bytes: bytes, LostBytes: m.Lost, MissingBatch: m.Missing, Trusted: job.Trust != "", Signatures: signatures, loss: dump.Loss(m),
 	}}, nil
 }
 
 func (r backupReport) print(p *process) {
 	health := "sound"
-	if r.LostBytes > 0 {
-		health = fmt.Sprintf("DAMAGED: it has zeros for %s that the replica's disk had lost", terminal.Size(r.LostBytes))
+	if r.loss != "" {
+		health = "DAMAGED: it " + r.loss
 	}
 	fmt.Fprintf(p.stdout, "%s: %s; cluster %s, checkpoint %d, taken %s; %s, %s of files and snapshots\n  root %s\n  %s\n",
 		r.Archive, health, r.Cluster, r.Checkpoint, terminal.Time(r.Taken), terminal.Count(r.Inodes, "inode"), terminal.Size(r.Bytes), r.Root, r.Signatures)

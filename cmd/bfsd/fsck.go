@@ -14,12 +14,13 @@ import (
 )
 
 type fsckCmd struct {
-	Config string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	ID     *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
-	Dir    string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
-	Mirror string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd backup verify does: exit code 5 says that it is damaged or forged."`
-	Trust  string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify."`
-	JSON   bool    `name:"json" help:"Print one JSON object instead of text."`
+	Config  string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	ID      *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
+	Dir     string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
+	Mirror  string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd backup verify does: exit code 5 says that it is damaged, forged or of another cluster."`
+	Trust   string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify (default: that of --config)."`
+	NoTrust bool    `xor:"trust" help:"With --mirror: accept a mirror of any cluster."`
+	JSON    bool    `name:"json" help:"Print one JSON object instead of text."`
 }
 
 func (fsckCmd) Help() string {
@@ -32,7 +33,8 @@ Give either --id or --mirror.`
 
 func (c fsckCmd) Run(p *process) error {
 	if c.Mirror != "" {
-		return backupVerifyCmd{archiveFlags{Archive: c.Mirror, Trust: c.Trust}, c.JSON}.Run(p)
+		mirror := archiveFlags{Archive: c.Mirror, trustFlags: trustFlags{c.Trust, c.NoTrust}}
+		return backupVerifyCmd{mirror, c.JSON}.verify(p, c.Config)
 	}
 	if c.ID == nil {
 		return exit.With(exit.Usage, errors.New("--id I or --mirror DIR is missing: the stopped replica or the mirror to check"))

@@ -39,6 +39,8 @@ func TestWrongUsesOfAMirrorAreRefused(t *testing.T) {
 		{"mirror --dir m --key gateway-100/key", exit.Failure, "is no backup"},
 		{"mirror --dir replica-0", exit.Failure, "has other files"},
 		{"export --output out --trust cluster.toml", exit.Usage, "--mirror"},
+		{"export --output out --no-trust", exit.Usage, "--mirror"},
+		{"fsck --id 0 --no-trust", exit.Usage, "--no-trust"},
 		{"export --output out --mirror m --newest", exit.Usage, "--newest"},
 		{"export --output out --mirror m --stopped 0", exit.Usage, "--stopped"},
 		{"export --output out --mirror empty", exit.Failure, "empty"},

@@ -48,7 +48,7 @@ func TestPrintedCommandsQuoteTheirPaths(t *testing.T) {
 }
 
 func TestANewClusterOnOtherMachinesHasOneNextStep(t *testing.T) {
-	for _, command := range []string{"init", "backup restore " + unpacked(t, "testdata/backup-1.tar.gz")} {
+	for _, command := range []string{"init", "backup restore --no-trust " + unpacked(t, "testdata/backup-1.tar.gz")} {
 		out := typeIn(t, command+" --hosts a,b,c,d --dir "+t.TempDir(), exit.OK, " deploy --config ", " init --help")
 		if strings.Count(out, "--config") != 1 || strings.Contains(out, "genesis") {
 			t.Errorf("bfsd %s says how to start members by hand:\n%s", command, out)

@@ -356,7 +356,7 @@ func (h *reachHistory) restoreAfterRevocation() {
 		copied[name] = filepath.Join(h.home(name), "tls")
 	}
 	h.dir = filepath.Join(h.t.TempDir(), "restored")
-	args := append([]string{"backup", "restore", archive, "--gateways", strings.Join(h.gateways, ","), "--machines", kept}, h.placement()...)
+	args := append([]string{"backup", "restore", archive, "--no-trust", "--gateways", strings.Join(h.gateways, ","), "--machines", kept}, h.placement()...)
 	network := h.pick("", officeNetwork)
 	if network != "" {
 		args = append(args, "--nfs-clients", network)

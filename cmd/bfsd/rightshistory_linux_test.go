@@ -371,7 +371,7 @@ func (h *rightsHistory) restore() {
 	h.dir = filepath.Join(h.t.TempDir(), "restored")
 	hosts := slices.Repeat([]string{harness.Local(h.t).Host()}, 4+3*h.rng.IntN(2))
 	args := []string{
-		"backup", "restore", archive, "--dir", h.dir, "--hosts", strings.Join(hosts, ","), "--port", fmt.Sprint(harness.FreePort(h.t)),
+		"backup", "restore", archive, "--no-trust", "--dir", h.dir, "--hosts", strings.Join(hosts, ","), "--port", fmt.Sprint(harness.FreePort(h.t)),
 		"--durability", "os", "--gateways", strings.Join(kept, ","), "--operators", "operator," + renamed,
 	}
 	h.lines = append(h.lines, strings.Join(args, " "))

@@ -20,7 +20,7 @@ import (
 func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 	tier.Slow(t)
 	for line, signal := range map[string]syscall.Signal{
-		"import --check pipe":                                   syscall.SIGINT,
+		"import --check --no-trust pipe":                        syscall.SIGINT,
 		"export --config pipe --output -":                       syscall.SIGTERM,
 		"init --dir new --hosts a,b,c,d --passphrase-file pipe": syscall.SIGTERM,
 	} {
@@ -150,7 +150,7 @@ func TestAnInterruptedExportStopsWriting(t *testing.T) {
 func TestAnInterruptedImportLeavesNoKeysOrFilesAndCanBeRepeated(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
-	args := []string{"import", "testdata/backup-1.tar.gz", "--dir", dir, "--hosts", "a,b,c,d"}
+	args := []string{"import", "testdata/backup-1.tar.gz", "--no-trust", "--dir", dir, "--hosts", "a,b,c,d"}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if code := run(ctx, args, &interrupting{interrupt: cancel}, io.Discard); code != exit.Failure {

@@ -80,7 +80,7 @@ func TestARestoreGivesANamedNetworkNoMoreThanItHad(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "backup.tar")
 	s.want(exit.OK, "backup create --output "+archive)
 	restored := newTwoHosts(t)
-	code, said := restored.exit(append([]string{"backup", "restore", archive, "--nfs-clients", officeNetwork}, restored.placement()...)...)
+	code, said := restored.exit(append([]string{"backup", "restore", archive, "--no-trust", "--nfs-clients", officeNetwork}, restored.placement()...)...)
 	if code != exit.OK {
 		t.Fatal(said)
 	}

@@ -24,6 +24,8 @@ type Import struct {
 	Trust   string // path of the old cluster.toml; "": believe the one in the archive
 	Dir     string // of the new cluster
 
+	DropUnsigned bool // read the last signed checkpoint of a stopped replica's archive
+
 	Tell func(warning string) // may be nil
 }
 
@@ -124,7 +126,7 @@ func (c Import) Read(ctx context.Context, in Source, progress Progress) (_ *back
 	set, finish := progress("checking")
 	defer finish()
 	b, err := backup.Read(io.TeeReader(in, &counter{ctx: ctx, report: func(n uint64) { set(n, in.size) }}), backup.Options{
-		Pages: in.Pages, Memory: pagesAtHand, Check: c.Check, Signed: c.Trust != "",
+		Pages: in.Pages, Memory: pagesAtHand, Check: c.Check, Signed: c.DropUnsigned,
 	})
 	if ctx.Err() != nil { // Ctrl-C also ends the writer of a pipe, which looks like damage
 		return nil, ctx.Err()

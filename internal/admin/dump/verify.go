@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/exports"
 	"bfsd/internal/core/epoch"
@@ -36,7 +38,7 @@ func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 			return nil, "", err
 		}
 	}
-	by, err := c.signers(own, known, wire.CheckpointRef{Seq: wire.Seq(m.Sequence), Root: m.Root}, m.Certificate)
+	by, err := c.signers(own, known, m)
 	if err != nil {
 		return nil, "", err
 	}
@@ -54,7 +56,41 @@ func (c Import) damaged(err error) error {
 // unproven is for a backup that is whole, and may be genuine.
 func (c Import) unproven(why string) error {
 	return fmt.Errorf("%s is whole, but %s cannot prove who made it: %s give --trust a cluster.toml from the time of the backup. "+
-		"Without --trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
+		"With --no-trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
+}
+
+// Loss says what had been lost when an archive was written; "" if nothing.
+func Loss(m *backup.Manifest) string {
+	var lost []string
+	if m.Lost > 0 {
+		lost = append(lost, fmt.Sprintf("has zeros for %s that its source had lost", terminal.Size(m.Lost)))
+	}
+	if m.Missing != 0 {
+		lost = append(lost, fmt.Sprintf("lacks all changes from batch %d on", m.Missing))
+	}
+	return strings.Join(lost, ", and ")
+}
+
+// CheckComplete fails if an archive has a Loss.
+func (c Import) CheckComplete(m *backup.Manifest) error {
+	loss := Loss(m)
+	if loss == "" {
+		return nil
+	}
+	return c.damaged(fmt.Errorf("it is damaged: it %s. If you have no better backup, bfsd backup restore --no-trust --accept-loss restores the rest", loss))
+}
+
+// unsigned says why an archive without signatures is refused, and which flag accepts it.
+func (c Import) unsigned(m *backup.Manifest) error {
+	if err := c.CheckComplete(m); err != nil {
+		return err
+	}
+	if m.Checkpoint != nil {
+		return fmt.Errorf("%s is whole, but nobody signed its changes after checkpoint %d: only the disk of one replica had them (bfsd backup create --stopped). "+
+			"If you trust that disk, keep them with --no-trust; or give them up with --drop-unsigned, although users may have saved them", c.Archive, m.Checkpoint.Sequence)
+	}
+	return fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd backup create --snapshot), or changes that only the disk of one replica had (--stopped); "+
+		"if you trust where it comes from, use --no-trust", c.Archive)
 }
 
 func (c Import) trustedFile() (*config.Cluster, error) {
@@ -72,7 +108,7 @@ func (c Import) trustedHistory(own history) (history, error) {
 		return history{}, err
 	}
 	if file.ID != own.file.ID {
-		return history{}, exit.With(exit.Damaged, fmt.Errorf("%s is a backup of cluster %v, %s is of cluster %v", c.Archive, own.file.ID, c.Trust, file.ID))
+		return history{}, exit.With(exit.Damaged, fmt.Errorf("%s is a backup of cluster %v, %s is of cluster %v; if you mean the former, give --trust its cluster.toml", c.Archive, own.file.ID, c.Trust, file.ID))
 	}
 	stored, err := follow.Open(file, clusterdir.Chain(filepath.Dir(c.Trust), file))
 	if err != nil {
@@ -89,13 +125,14 @@ func (c Import) trustedHistory(own history) (history, error) {
 }
 
 // signers checks the certificate of a backup, and says in words who vouches for it.
-func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [][]byte) (string, error) {
+func (c Import) signers(own, known history, m *backup.Manifest) (string, error) {
+	at, certificate := wire.CheckpointRef{Seq: wire.Seq(m.Sequence), Root: m.Root}, m.Certificate
 	proven, err := known.signers(at, certificate)
 	switch {
 	case err == nil && !proven.None() && c.Trust != "":
 		return fmt.Sprintf("signed by %v, whose keys are as %s says", proven, c.Trust), nil
 	case err == nil && !proven.None():
-		return fmt.Sprintf("signed by %v, but these keys are NOT checked against your cluster: add --trust cluster.toml", proven), nil
+		return fmt.Sprintf("signed by %v, but these keys are NOT checked against a trusted cluster.toml", proven), nil
 	}
 	claimed, err := own.signers(at, certificate)
 	switch {
@@ -104,7 +141,7 @@ func (c Import) signers(own, known history, at wire.CheckpointRef, certificate [
 	case !claimed.None():
 		return "", c.disbelieve(own, known, at, claimed)
 	case c.Trust != "":
-		return "", fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd backup create --snapshot), the rest of a damaged mirror, or changes that only the disk of one replica had (--stopped); if you trust where it comes from, leave out --trust", c.Archive)
+		return "", c.unsigned(m)
 	}
 	return "signed by nobody: it has a single snapshot or the rest of a damaged mirror, or its last changes are as the disk of one replica had them", nil
 }

@@ -435,7 +435,7 @@ func (r *rescuer) lostQuorum() {
 	save := r.next("Too few replicas can come back")
 	r.typesOnce(save)
 	r.fail(r.script(save, "bfsd backup create", "false")) // the last disk has died, and the archive must stay
-	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar --machines office")
+	r.typesOnce(r.page["Everything is lost"][0], "last.tar --trust cluster.toml", "replica-0.tar --no-trust --machines office")
 	r.startImported()
 }
 

@@ -256,7 +256,7 @@ func (c *administered) restoreBackup() string {
 		c.members[r.Peer].Kill()
 	}
 	c.dir = filepath.Join(c.T.TempDir(), "restored")
-	restore := []string{"backup", "restore", archive, "--gateways", "hub,third", "--machines", "lap,own,direct", "--nfs-clients", c.anybody.Address.String()}
+	restore := []string{"backup", "restore", archive, "--no-trust", "--gateways", "hub,third", "--machines", "lap,own,direct", "--nfs-clients", c.anybody.Address.String()}
 	said := c.Run(append(restore, c.Placement(c.dir)...)...)
 	kit.Output(c.T, exec.Command("cp", "-a", authority, c.authority()))
 	kit.Output(c.T, exec.Command("cp", append([]string{"-a", "-t", c.dir}, machines...)...))

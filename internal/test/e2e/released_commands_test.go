@@ -39,6 +39,8 @@ var fleetingFields = map[string]string{"top": ".rows[]", "status": ".replicas[]"
 var neededFlags = map[string][]string{
 	"gateway add mover": {"--squash", "none"},
 	"machine add lap":   {"--export", "/"},
+
+	"import first.tar.zst --check": {"--no-trust"},
 }
 
 // The commands of the last release end with the same exit codes, and print all of their JSON fields.

@@ -98,7 +98,7 @@ func (c *cluster) backUpSnapshot(name, path, content string) {
 		c.T.Errorf("tar finds %q: %v", out, err)
 	}
 	c.bfsd("export", "--output", all)
-	for archive, more := range map[string][]string{one: nil, all: {"--trust", c.config()}} {
+	for archive, more := range map[string][]string{one: {"--no-trust"}, all: {"--trust", c.config()}} {
 		args := append([]string{"import", archive, "--dir", archive + ".cluster", "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"}, more...)
 		if out, err := c.Command(c.T.Context(), args...).CombinedOutput(); err != nil {
 			c.T.Errorf("bfsd import: %v: %s", err, out)

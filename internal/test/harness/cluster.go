@@ -64,9 +64,13 @@ func CheckpointFrequently(t *testing.T, dir string) {
 	kit.Must(t, cluster.Save(file))
 }
 
-// ImportCluster makes a cluster from a backup and returns its directory.
+// ImportCluster makes a cluster from a backup and returns its directory. Without --trust among
+// the flags, it accepts any signatures.
 func ImportCluster(t *testing.T, archive string, more ...string) string {
 	t.Helper()
+	if !slices.Contains(more, "--trust") {
+		more = append([]string{"--no-trust"}, more...)
+	}
 	dir := filepath.Join(t.TempDir(), "new")
 	s := Local(t)
 	s.Run(slices.Concat([]string{"import", archive}, s.Placement(dir), more)...)
