@@ -183,7 +183,7 @@ func decodeManifest(b []byte) (*Manifest, error) {
 		}
 	}
 	if m.old() { // releases 0.4 to 0.9 have another name for the command
-		b = bytes.Replace(b, []byte("which bfsd import --trust"), []byte("which bfsd backup restore --trust"), 1)
+		b = bytes.Replace(b, []byte("which bfsd import "), []byte("which bfsd backup restore "), 1)
 	}
 	if again, err := m.encode(); err != nil || !bytes.Equal(again, b) {
 		return nil, errors.New("reading the manifest: it is not written as bfsd backup create writes it")

@@ -40,6 +40,7 @@ var notTyped = map[string]string{
 
 	"bfsd export-policy upgrade": "needs a cluster of release 0.11: TestDeployUpgradesAnOpenGatewayBesideAWriter types it",
 	"bfsd handles renew":         "needs the data of release 0.1: TestHandlesOfTheFirstReleaseAreRenewed of internal/test/e2e types it",
+	"bfsd put":                   "only named as the next step: the tests of docs/moving.md in internal/test/e2e type it",
 }
 
 // The commands besides bfsd's that messages can name. The second kind are also words, or names of
