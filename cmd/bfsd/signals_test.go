@@ -89,7 +89,7 @@ func awaitReader(t *testing.T, path string) (pipe *os.File) {
 func TestAReplicaStopsWhileItLoadsABackupAndLoadsItAgain(t *testing.T) {
 	tier.Slow(t)
 	s := harness.Local(t)
-	_, dir, _ := importHere(t, "testdata/backup-1.tar.gz", "--port", strconv.Itoa(harness.FreePort(t)))
+	_, dir, _ := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--port", strconv.Itoa(harness.FreePort(t)))
 	file, path := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "pipe")
 	genesis, err := os.ReadFile(filepath.Join(dir, "genesis"))
 	if err != nil {

@@ -1,9 +1,10 @@
 package backup
 
 import (
+	"bufio"
+	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"strings"
 	"testing"
 
 	"bfsd/fsstate"
@@ -11,13 +12,55 @@ import (
 	"bfsd/internal/test/kit"
 )
 
-// The code of release 0.11 has written this archive, of everything with an ACL and an xattr.
+// version1 returns the archive of a state as release 0.11 wrote it.
+func version1(t *testing.T, s *fsstate.Snapshot) []byte {
+	var out bytes.Buffer
+	a, m := writer{out: bufio.NewWriter(&out), state: s, release: func(_, _ []byte) {}}, manifestOf(s)
+	m.oldVersion, m.Level = 1, s.Rules()
+	manifest, err := m.encode()
+	taken := m.Taken.UnixNano()
+	a.meta(manifestPath, taken, manifest)
+	a.meta(clusterPath, taken, seal(manifest, testCluster))
+	a.skeleton(taken)
+	kit.Must(t, err, eachEntry(s, &m, func(o *fsstate.Object, e *entry) error {
+		if e.typ != typeFile {
+			a.write(e.oldHeader())
+			return nil
+		}
+		var data []byte
+		runs, _ := a.runs(o.Ino)
+		e.sparse = !whole(runs, o.Size)
+		if e.sparse {
+			data = encodeMap(runs, o.Size)
+			data = append(data, make([]byte, padding(uint64(len(data))))...)
+		}
+		err := s.Pages(o.Ino, func(_ uint64, page []byte) error {
+			data = append(data, page...)
+			return nil
+		})
+		e.size = uint64(len(data))
+		a.write(e.oldHeader(), data)
+		a.pad()
+		return err
+	}))
+	a.zeros(trailer(a.written))
+	kit.Must(t, a.err, a.out.Flush())
+	return out.Bytes()
+}
+
+// The sum is that of the archive which the code of release 0.11 writes for this state.
 func TestAnArchiveOfVersion1Opens(t *testing.T) {
-	const root = "153c05ebfc249b06e679c8fb322afb62e37d90f953d455c359892455e17832e0"
-	b, err := Read(strings.NewReader(kit.Read(t, "testdata/version-1.tar.gz")), Options{})
-	kit.Must(t, err)
-	if got := fmt.Sprintf("%x", b.State.Root()); got != root {
-		t.Errorf("its state has the root %s", got)
+	const want = "ad425f4c7e07e80138d150e9aaa4322fa2d3c6bf9ff85ca7d787e5b866e99850"
+	b := everything(t)
+	b.fs.Raise(10)
+	b.set(b.at("/directory/large"), fsstate.SetAttrs{ACL: aclFor(1)})
+	b.do(&fsstate.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
+	data := version1(t, b.fs.Snapshot())
+	if got := fmt.Sprintf("%x", sha256.Sum256(data)); got != want {
+		t.Fatalf("the archive has the sum %s", got)
+	}
+	if got, err := read(data); err != nil || got.State.Root() != b.fs.Root() {
+		t.Errorf("another state came back: %v", err)
 	}
 }
 
