@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -39,8 +40,16 @@ func archivedFiles(t *testing.T, archive string) map[string]string {
 		}
 		content, err := io.ReadAll(entries)
 		kit.Must(t, err)
+		// The versions of the format differ in their other records, and in the mode beside an ACL.
+		maps.DeleteFunc(h.PAXRecords, func(key, _ string) bool { return !strings.HasPrefix(key, "SCHILY.") })
+		mode := h.FileInfo().Mode()
+		const access = "SCHILY.acl.access"
+		if acl, ok := h.PAXRecords[access]; ok {
+			h.PAXRecords[access], _, _ = strings.Cut(acl, "#")
+			mode &^= 0o077
+		}
 		files[path] = fmt.Sprintf("%v %d:%d %d %x %q %q",
-			h.FileInfo().Mode(), h.Uid, h.Gid, h.ModTime.UnixNano(), sha256.Sum256(content), h.Linkname, h.PAXRecords)
+			mode, h.Uid, h.Gid, h.ModTime.UnixNano(), sha256.Sum256(content), h.Linkname, h.PAXRecords)
 	}
 }
 
