@@ -18,9 +18,9 @@ func (m *Mirror) locate() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	path, err = filepath.EvalSymlinks(path)
-	if err != nil {
-		return "", err
+	resolved, err := filepath.EvalSymlinks(path)
+	if err == nil { // it fails for a path through /proc into another mount namespace
+		path = resolved
 	}
 	birth, err := birthOf(path)
 	if err != nil {
