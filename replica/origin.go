@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"sync"
 
 	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
@@ -118,16 +119,33 @@ func (n *Node) checkStoredOrigin(s *store.Store) error {
 	return n.awaitOrigin(n.options.Stop, origin.NewKeeper(stored, nil, n.log.With("replica", n.self)), n.cluster, n.options.Keys)
 }
 
-// errStopped ends awaitOrigin like a stop of the node.
-var errStopped = errors.New("stopped while it waited for the replicas of a later epoch")
+var (
+	errStopped   = errors.New("stopped while it waited for the replicas of a later epoch")
+	errEpochOver = errors.New("the epoch has ended")
+)
 
 // awaitOrigin waits until f+1 replicas of a later epoch have shown no other origin. It is for a
 // replica that lacks the first state of that epoch: a link of another history is valid, too, and
-// entering its epoch would drop the log. The replicas that wait here count for each other.
+// entering its epoch would drop the log. If the chain grows meanwhile, its newest epoch counts.
 func (n *Node) awaitOrigin(stop <-chan struct{}, k *origin.Keeper, next *config.Cluster, ring *auth.Keyring) error {
 	if !k.Known() {
 		return nil
 	}
+	for {
+		err := n.meetEpoch(stop, k, next, ring)
+		if !errors.Is(err, errEpochOver) {
+			return err
+		}
+		next = n.options.Epochs.Chain().Cluster()
+		ring, err = n.options.Rekey(next)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// meetEpoch has links that only exchange ORIGIN, so replicas that wait here count for each other.
+func (n *Node) meetEpoch(stop <-chan struct{}, k *origin.Keeper, next *config.Cluster, ring *auth.Keyring) error {
 	var gate *origin.Gate
 	c := n.linksConfig(next, ring)
 	c.Up = func(p wire.Principal) { gate.Up(p) }
@@ -140,29 +158,24 @@ func (n *Node) awaitOrigin(stop <-chan struct{}, k *origin.Keeper, next *config.
 	gate = k.NewGate(links, next.N())
 	links.Start()
 	n.log.Info("asking the replicas of a later epoch for the cluster's beginning", "replica", n.self, "epoch", next.Epoch.Number)
+
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	ctx, cancel := k.Until(context.Background())
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		if n.options.Epochs != nil {
-			n.options.Epochs.Watch(ctx, n.options.Dial, links)
-			cancel()
-		}
-	}()
-	defer func() {
-		cancel()
-		<-watched
-	}()
+	defer cancel()
+	var left <-chan struct{}
+	if epochs := n.options.Epochs; epochs != nil {
+		left = epochs.Left(next.Epoch.Number)
+		watching.Go(func() { epochs.Watch(ctx, n.options.Dial, links) })
+	}
 	select {
 	case <-gate.Met():
 		return nil
+	case <-left:
+		return errEpochOver
+	case <-ctx.Done():
+		return n.explainConflict(k)
 	case <-stop:
 		return errStopped
-	case <-ctx.Done():
 	}
-	if k.Err() != nil {
-		return n.explainConflict(k)
-	}
-	n.startAnew() // the chain has left that epoch, too
-	return ErrReopen
 }

@@ -72,7 +72,7 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 // with a new store.
 func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
 	st.store, err = store.Open(so)
-	if errors.Is(err, store.ErrRules) || errors.Is(err, ErrBegunTwice) || errors.Is(err, ErrReopen) || errors.Is(err, errStopped) {
+	if errors.Is(err, store.ErrRules) || errors.Is(err, ErrBegunTwice) || errors.Is(err, ErrRetired) || errors.Is(err, errStopped) {
 		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
 	} else if errors.Is(err, store.ErrEpoch) {
 		return rec, nil, fmt.Errorf("replica %d: %w; its chain of epochs is lost: keep the store, and start the replica when it reaches "+
