@@ -85,6 +85,9 @@ func (s *scale) weigh(versions []inodes.Version, slot uint64) uint64 {
 	}
 	if slot == 0 {
 		s.add(older[len(older)-1].Layer, w, int64(w.RecordCharge()))
+		if charge := w.FateCharge(); charge > 0 { // the older version takes it over
+			s.add(0, w, int64(charge))
+		}
 		if older[0].Layer <= w.Lender { // the lender's pages go with its own snapshots, or with those in between
 			s.add(w.Lender, w, int64(w.Copied*fsop.PageSize))
 			s.add(0, w, -int64(w.Copied*fsop.PageSize))

@@ -7,9 +7,9 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// Nobody reads through a snapshot what they could read neither then nor now. Modes are those of the
-// snapshot's time, also on the way down from the export of that time. A kernel shares its lookups
-// among its users, so every operation checks that way, not only the lookup.
+// A reader of a snapshot needs the permissions of its time, also on the way down from the export of
+// that time, and those of today (today.go). A kernel shares its lookups among its users, so every
+// operation checks that way, not only the lookup.
 
 // AdmitFormer applies today's policy to an object in a snapshot, and returns the squashed
 // credential. Exported directories may have been moved or replaced since, so the caller needs both

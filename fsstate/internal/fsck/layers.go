@@ -45,7 +45,7 @@ func (c *checker) layers() {
 
 // version verifies one version, and returns the number of its pairs in the layer.
 func (c *checker) version(w *inodes.Version) (pairs uint64) {
-	bytes := w.RecordCharge() + w.LeftCharge(w.Left)
+	bytes := w.RecordCharge() + w.FateCharge() + w.LeftCharge(w.Left)
 	count := func(k tree.Key, size int) bool {
 		if pairs++; k.Lo > 0 {
 			bytes += inodes.LayerCharge(k.Lo, size)

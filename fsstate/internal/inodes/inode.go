@@ -12,7 +12,7 @@ import (
 //	parent (8)
 //
 // and for some eight bytes more: a device's major and minor number, the verifier of an
-// exclusively created file (flag 1), or the place of a removed file in its queue (flag 2).
+// exclusively created file (flag 1), or the place of a removed file in its queue (flag 2, or 3 if it is frozen).
 // Xattrs (4) and Reserved (8) follow, up to the last of them that is not 0. With
 // flagLists, access control lists come first, right after parent (acl.go).
 type Inode struct {
@@ -20,6 +20,7 @@ type Inode struct {
 	Type                fsop.FileType
 	Exclusive           bool
 	Removed             bool // it has no name any more (removed.go)
+	Frozen              bool // with Removed: a restore has removed it, so nobody may write to it
 	Mode                uint32
 	Nlink               uint32
 	UID, GID            uint32
@@ -53,6 +54,8 @@ func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	b[1] = 0
 	if n.Exclusive {
 		b[1] = 1
+	} else if n.Removed && n.Frozen {
+		b[1] = 3
 	} else if n.Removed {
 		b[1] = 2
 	}
@@ -92,7 +95,8 @@ func (n *Inode) Decode(ino uint64, b []byte) bool {
 		Ino:       ino,
 		Type:      fsop.FileType(b[0]),
 		Exclusive: b[1]&^flagLists == 1,
-		Removed:   b[1]&^flagLists == 2,
+		Removed:   b[1]&^flagLists == 2 || b[1]&^flagLists == 3,
+		Frozen:    b[1]&^flagLists == 3,
 		Mode:      uint32(binary.BigEndian.Uint16(b[2:])),
 		Nlink:     binary.BigEndian.Uint32(b[4:]),
 		UID:       binary.BigEndian.Uint32(b[8:]),

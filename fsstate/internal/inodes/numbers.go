@@ -1,6 +1,10 @@
 package inodes
 
-import "bfsd/internal/core/fsop"
+import (
+	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
+)
 
 // An object in a snapshot, and a directory .snapshot, have the live inode number with a tag above
 // it, both in handles and in attributes. All such numbers exceed fsop.InoLast, by which front ends
@@ -8,7 +12,7 @@ import "bfsd/internal/core/fsop"
 //
 //	form    of                         number
 //	narrow  a directory .snapshot      narrowTag(0) | inode number
-//	narrow  an object in a snapshot    narrowTag(1 + ID % narrowSlots) | inode number
+//	narrow  an object in a snapshot    narrowTag(1 + Layer.slot) | inode number
 //	wide    a directory .snapshot      SnapshotDirBits | inode number
 //	wide    an object in a snapshot    LayerBits(ID) | inode number
 //	wide    the same, beyond the limit SnapshotDirBits | LayerBits(ID) | inode number
@@ -17,8 +21,8 @@ import "bfsd/internal/core/fsop"
 // tells them from the wide ones below 2^53: no cluster had made 2^42 inodes before
 // RulesNarrowNumbers.
 //
-// A number never changes, because Linux takes a handle with another file id for stale. So the
-// snapshots and directories from before RulesNarrowNumbers stay wide. The state chooses the form,
+// Linux takes a handle with another file id for stale. So the snapshots and directories from before
+// RulesNarrowNumbers stay wide until RulesToday, where they change once. The state chooses the form,
 // not the front ends, so those of all releases show the same.
 
 const (
@@ -40,16 +44,64 @@ func (s *State) KeepWideNumbers() {
 	}
 }
 
+// shiftsKey begins the list of the layers that have a shift.
+var shiftsKey, lastShiftsKey = tree.Key{Hi: layout.SnapshotTag, Lo: 1<<62 | 1<<8}, tree.Key{Hi: layout.SnapshotTag, Lo: 1<<62 | 1<<8 | 0xff}
+
+type layerShift struct{ ID, Shift uint64 }
+
+// NarrowAllNumbers ends the wide numbers when the feature level reaches RulesToday. A wide layer
+// whose narrow tag another one has gets the next free one.
+func (t *Table) NarrowAllNumbers() {
+	lastWide := t.State.LastWideLayer
+	t.State.LastWideLayer = 0
+	if lastWide == 0 || t.State.Snapshots == nil {
+		return
+	}
+	var taken [narrowSlots]bool
+	var shifts []layerShift
+	s := t.ChangeSnapshots()
+	for i := len(s.Layers) - 1; i >= 0; i-- { // the narrow ones come first, and keep their tags
+		l := &s.Layers[i]
+		for taken[l.slot()] {
+			l.shift++
+		}
+		taken[l.slot()] = true
+		if l.shift > 0 {
+			shifts = append(shifts, layerShift{l.ID, l.shift})
+		}
+	}
+	if shifts != nil {
+		layout.PutLong(t.tree, shiftsKey, lastShiftsKey, fsop.AppendValue(nil, &shifts))
+	}
+}
+
+// loadShifts reads what NarrowAllNumbers has stored, and reports whether it is valid.
+func (v View) loadShifts(s *snapshots) bool {
+	var shifts []layerShift
+	b := layout.GetLong(v.Reader, shiftsKey, lastShiftsKey)
+	if b != nil && fsop.DecodeAll(b, &shifts) != nil {
+		return false
+	}
+	for _, stored := range shifts {
+		if i, exists := s.LayerOf(stored.ID); exists {
+			s.Layers[i].shift = stored.Shift
+		}
+	}
+	return true
+}
+
+func (l *Layer) slot() uint64 { return (l.ID + l.shift) % narrowSlots }
+
 func (s *State) isNarrow(layer uint64) bool {
 	return s.Rules >= fsop.RulesNarrowNumbers && layer > s.LastWideLayer
 }
 
-// sharesTag reports whether two layers cannot exist at the same time.
-func (s *State) sharesTag(a, b uint64) bool {
-	if s.isNarrow(a) && s.isNarrow(b) && a%narrowSlots == b%narrowSlots {
+// sharesTag reports whether a new layer cannot exist at the same time as another.
+func (s *State) sharesTag(l *Layer, id uint64) bool {
+	if s.isNarrow(l.ID) && s.isNarrow(id) && l.slot() == id%narrowSlots {
 		return true
 	}
-	return LayerBits(a) == LayerBits(b)
+	return LayerBits(l.ID) == LayerBits(id)
 }
 
 // NumberIn returns the number that an inode has in a snapshot.
@@ -60,12 +112,13 @@ func (s *State) NumberIn(l *Layer, ino uint64) uint64 {
 	case ino >= narrowLimit:
 		return SnapshotDirBits | LayerBits(l.ID) | ino
 	}
-	return narrowTag(1+l.ID%narrowSlots) | ino
+	return narrowTag(1+l.slot()) | ino
 }
 
 // SnapshotDirNumber returns the number of the directory .snapshot in a live one.
 func (s *State) SnapshotDirNumber(dir uint64) uint64 {
-	if s.Rules < fsop.RulesNarrowNumbers || dir < s.FirstNarrowDir || dir >= narrowLimit {
+	early := s.Rules < fsop.RulesToday && dir < s.FirstNarrowDir
+	if s.Rules < fsop.RulesNarrowNumbers || early || dir >= narrowLimit {
 		return SnapshotDirBits | dir
 	}
 	return narrowTag(0) | dir

@@ -91,18 +91,26 @@ func (v View) shares(s *sharing, lo uint64) bool {
 // preserveInode keeps the record that an inode has in the tree. After it, a shared inode has a
 // version.
 func (t *Table) preserveInode(ino uint64) sharing {
-	s := t.View().sharing(ino)
+	s, begun := t.beginVersion(ino)
+	if begun {
+		t.putVersion(s.last())
+	}
+	return s
+}
+
+// beginVersion is preserveInode, but the caller stores the version if it was begun.
+func (t *Table) beginVersion(ino uint64) (s sharing, begun bool) {
+	s = t.View().sharing(ino)
 	if s.newest == nil || len(s.versions) > 0 {
-		return s
+		return s, false
 	}
 	var n Inode
 	record, _ := t.tree.Get(layout.InodeKey(ino))
 	if !n.Decode(ino, record) {
-		return sharing{} // an entry without its inode, which fsck reports
+		return sharing{}, false // an entry without its inode, which fsck reports
 	}
 	s.versions = []Version{t.newVersion(ino, s.newest.ID, layout.PagesOf(n.Size), record)}
-	t.putVersion(s.last())
-	return s
+	return s, true
 }
 
 // preserve keeps a live pair, or that there is none, and reports whether it had to. The caller then

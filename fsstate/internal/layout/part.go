@@ -45,7 +45,7 @@ func PartOf(t *tree.Tree, owner string) Part {
 
 // RestorePart returns the keys of a restore's own records, which lie between those of snapshots.
 func RestorePart(t *tree.Tree) Part {
-	return Part{t, Range{"restore", SnapshotTag, SnapshotTag}, [][2]uint64{{1<<62 | 1, 1<<62 | 3}, {13 << 60, 14<<60 | fsop.InoLast}}}
+	return Part{t, Range{"restore", SnapshotTag, SnapshotTag}, [][2]uint64{{1<<62 | 1, 1<<62 | 3}, {13 << 60, ^uint64(0)}}}
 }
 
 // AccountsPart returns the keys of package accounts. Before feature level 9, inodes changes them.

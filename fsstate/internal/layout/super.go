@@ -32,8 +32,8 @@ type Super struct {
 	Secret    fsop.Seed  // for the handles of new files; zero until an operation came with an arrival
 	Ahead     fsop.Time  // how far wall is ahead of the latest agreed time
 
-	// Older directories and snapshots keep their wide inode numbers (inodes/numbers.go). Both fields are 0
-	// if the state began with narrow ones.
+	// Older directories and snapshots keep their wide inode numbers until RulesToday (inodes/numbers.go). Both
+	// fields are 0 if the state began with narrow ones.
 	FirstNarrowDir uint64 // NextIno when the rules reached RulesNarrowNumbers
 	LastWideLayer  uint64 // the ID of the last snapshot before that
 

@@ -91,7 +91,7 @@ func readable(n *inodes.Inode, c *fsop.Cred) fsop.Status {
 }
 
 func writable(n *inodes.Inode, c *fsop.Cred) fsop.Status {
-	if s := n.Regular(); s != fsop.OK || n.PermitsWrite(c) {
+	if s := n.Regular(); s != fsop.OK || (n.PermitsWrite(c) && !n.Frozen) {
 		return s
 	}
 	return fsop.EACCES

@@ -198,7 +198,10 @@ func outside(t *inodes.Table, ino uint64, dir *inodes.Inode, inside fsop.Status)
 func performMove(t *inodes.Table, m *move, now fsop.Time) {
 	src := &m.src.n
 	isDir := src.Type == fsop.TypeDirectory
+	target := inodes.Place{Dir: m.to.Ino, Slot: m.dst.slot}
+	t.NoteRename(src, inodes.Place{Dir: m.from.Ino, Slot: m.src.slot}, target)
 	if m.replaces {
+		t.NoteReplacement(&m.dst.n, target)
 		t.SetEntry(m.to, m.dst.slot, m.dst.name, src.Ino)
 		if isDir {
 			t.Erase(&m.dst.n)

@@ -69,6 +69,7 @@ func unlinkAt(t *inodes.Table, c *fsop.Cred, h fsop.Handle, name string, rmdir b
 	if s != fsop.OK {
 		return &fsop.RemoveResult{Head: fsop.Head{Status: s}, Dir: wcc}
 	}
+	t.NoteRemoval(&v.n, inodes.Place{Dir: dir.Ino, Slot: v.slot})
 	t.RemoveEntry(&dir, v.slot, v.name)
 	if rmdir {
 		t.Erase(&v.n)

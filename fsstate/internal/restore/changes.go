@@ -128,14 +128,16 @@ func appendMarked(list []uint64, v inodes.View, dir, slot uint64) []uint64 {
 	return list
 }
 
-// visitMarked deals with a marked child, if it is still in its directory.
-func (j *restoring) visitMarked(dir *inodes.Inode, ino uint64) {
+// visitMarked deals with the marked child at a link's slot.
+func (j *restoring) visitMarked(dir *inodes.Inode, slot, ino uint64) {
 	var n, old inodes.Inode
-	if !j.View().Inode(ino, &n) || !j.then().Inode(ino, &old) {
+	known := ino != dir.Ino && j.then().Inode(ino, &old)
+	here := known && j.View().Inode(ino, &n) && (n.Parent == dir.Ino || (n.Parent == 0 && j.View().NamesIn(ino, dir.Ino) > 0))
+	if known && !here && j.placeLeft(dir, slot, &old) {
 		return
 	}
-	linkedHere := n.Parent == 0 && j.View().NamesIn(ino, dir.Ino) > 0
-	if ino == dir.Ino || (n.Parent != dir.Ino && !linkedHere) {
+	j.job.At.Slot = slot
+	if !here {
 		return
 	}
 	j.job.Progress.Checked++

@@ -32,7 +32,7 @@ func (j *restoring) setBack(n, old *inodes.Inode, changed bool) bool {
 func (j *restoring) fill() {
 	f := &j.job.File
 	var n, old inodes.Inode
-	if !j.View().Inode(f.Live, &n) || !j.then().Inode(f.Source, &old) || n.Type != old.Type || n.Type == fsop.TypeDirectory {
+	if !j.View().Inode(f.Live, &n) || !j.then().Inode(f.Source, &old) || n.Type != old.Type || n.Type == fsop.TypeDirectory || j.keeps(&n) {
 		*f = filling{}
 		return
 	}
@@ -41,6 +41,9 @@ func (j *restoring) fill() {
 	changed := n != before || j.job.Progress.Copied != copied
 	switch f.Changed = f.Changed || changed; {
 	case done:
+		if j.limitCopy(&old, j.job.At.Live) {
+			j.note(fsop.RestoreClosed, &n)
+		}
 		if j.setBack(&n, &old, f.Changed) && !f.Counted {
 			j.job.Progress.Restored++
 			j.record(fsop.Wrote, &n, n.Parent, "")

@@ -24,6 +24,10 @@ func (j *restoring) replaceAtOnce(dir *inodes.Inode, name string, old *inodes.In
 	free, _, _ := j.View().Find(dir.Ino, name)
 	if !j.places.Near(old.Ino) {
 		j.places.Jump()
+		if j.State.Rules >= fsop.RulesToday { // the directory's other old files are probably its neighbors
+			j.View().ReadAhead(old.Ino, j.layer.ID, true, func() []uint64 { return inodes.Neighbors(old.Ino) })
+			j.places.Visit(j.View(), old.Ino)
+		}
 	}
 	if j.bringBack(dir, free, name, old, &n) {
 		j.enter(&n, old, true)

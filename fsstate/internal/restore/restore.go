@@ -8,7 +8,7 @@
 // back (file.go). An inode that is gone comes back with its number, and takes its pages back
 // where they lie. So a rename is undone as a removal and a return, and neither copies anything. An
 // inode that still exists outside the restored tree stays there, and a copy takes its place. Files
-// that are made during the restore stay.
+// that are made during the restore stay, and so do those that are changed (meanwhile.go).
 //
 // From fsop.RulesRestoreChanges on, the walks visit only what has changed (marks.go, changes.go), and
 // the first one brings a replaced file back at once (replace.go).
@@ -121,6 +121,8 @@ func (t *Restorer) Start(o *fsop.RestoreOrder, r *fsop.CommandSnapshotsResult) {
 	t.Keys.PutLong(restorePathKey, restorePathKey, []byte(o.Path))
 	t.Keys.PutLong(restoreToKey, restoreToKey, []byte(o.To))
 	t.Keys.Put(restoreKey, fsop.AppendValue(nil, &job))
+	t.Keys.DeleteRange(firstNoteKey, lastNoteKey)
+	t.Watch()
 }
 
 // Cancel ends the restore where it is, if one is running.
@@ -148,6 +150,8 @@ type restoring struct {
 	places    inodes.Reach
 	listed    uint64   // the directory of the last entry
 	marks     *marking // nil: the restore uses none
+	touched   bool     // users have changed old inodes meanwhile
+	judge     *copyJudge
 }
 
 // then returns the view of the snapshot.
@@ -159,7 +163,7 @@ func (t *Restorer) Continue() {
 	if !running {
 		return
 	}
-	j := restoring{Restorer: t, job: job, budget: inodes.CostOfChange * t.Step()}
+	j := restoring{Restorer: t, job: job, budget: inodes.CostOfChange * t.Step(), touched: anyTouched(t.View())}
 	if j.layer = t.State.Snapshots.Find(func(l *inodes.Layer) bool { return l.ID == job.Layer }); j.layer == nil {
 		t.endRestore(&job, fsop.RestoreCancelled)
 		return

@@ -25,6 +25,7 @@ func (j *restoring) act() {
 	case j.scanning():
 		j.scanNext()
 	case !j.View().Inode(j.job.At.Live, &dir) || dir.Type != fsop.TypeDirectory: // somebody has removed it
+		j.noteRemoved()
 		j.ascend()
 	case j.job.Progress.State == fsop.RestoreRemoving:
 		j.removeNext(&dir)
@@ -127,6 +128,10 @@ func (j *restoring) fixed(dir uint64) bool { return j.State.Policy != nil && j.S
 // removeNext deals with the next live name of a directory in the first walk.
 func (j *restoring) removeNext(dir *inodes.Inode) {
 	at := &j.job.At
+	if at.Source == 0 && j.keeps(dir) { // it is checked here, because it may move while the walk is in it
+		j.ascend()
+		return
+	}
 	slot, name, ino := j.next(j.View(), dir.Ino, dir)
 	if slot == 0 || j.elsewhere {
 		unwanted := at.Source == 0 && dir.Size == 0 && !j.fixed(dir.Ino)
@@ -137,7 +142,7 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 	}
 	at.Slot = slot
 	if slot >= slotLink {
-		j.visitMarked(dir, ino)
+		j.visitMarked(dir, slot, ino)
 		return
 	}
 	var n, old inodes.Inode
@@ -157,9 +162,12 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 	case n.Type == fsop.TypeDirectory:
 		j.descend(visit{Live: ino})
 	case j.aboveTop():
+	case old.Ino != ino && j.keeps(&n):
 	case old.Ino != ino:
 		j.record(fsop.Removed, &n, dir.Ino, name)
+		j.NoteRemoval(&n, inodes.Place{Dir: dir.Ino, Slot: slot})
 		j.RemoveEntry(dir, slot, name)
+		n.Frozen = j.State.Rules >= fsop.RulesToday // it counts only if this is the last name
 		j.Unlink(&n, dir.Ino, j.State.WallTime())
 		j.removed(dir, ino)
 		j.replaceAtOnce(dir, name, &old)
@@ -183,6 +191,7 @@ func (j *restoring) removeDirectory(n *inodes.Inode) {
 		j.budget -= inodes.CostOfChange * n.XattrCost()
 		called := string(name)
 		j.record(fsop.Removed, n, dir.Ino, called)
+		j.NoteRemoval(n, inodes.Place{Dir: dir.Ino, Slot: j.job.At.Slot})
 		j.RemoveEntry(&dir, j.job.At.Slot, called)
 		j.Erase(n)
 		dir.Nlink--
@@ -201,24 +210,15 @@ func (j *restoring) removed(dir *inodes.Inode, ino uint64) {
 func (j *restoring) placeNext(dir *inodes.Inode) {
 	at := &j.job.At
 	slot, name, source := j.next(j.then(), at.Source, dir)
-	var old, n inodes.Inode
-	if at.Own && (at.Slot == 0 || slot == 0) && j.then().Inode(at.Source, &old) { // closed before it is filled, and its times afterwards
-		before := *dir
-		if !j.copyXattrs(dir, &old) {
-			return
-		}
-		j.setBack(dir, &old, *dir != before)
-		if !dir.SameRights(&before) {
-			j.record(fsop.Permissions, dir, dir.Parent, "")
-		}
+	if at.Own && (at.Slot == 0 || slot == 0) && !j.setBackDirectory(dir) {
+		return
 	}
 	if slot == 0 {
 		j.ascend()
 		return
 	}
 	if slot >= slotLink {
-		at.Slot = slot
-		j.visitMarked(dir, source)
+		j.visitMarked(dir, slot, source)
 		return
 	}
 	if j.elsewhere && j.onPath() {
@@ -226,6 +226,38 @@ func (j *restoring) placeNext(dir *inodes.Inode) {
 			source = j.job.Source
 		}
 	}
+	j.place(dir, slot, name, source)
+}
+
+// setBackDirectory gives the walk's directory its old attributes, and reports whether there was space.
+// It is closed before it is filled, and gets its times afterwards.
+func (j *restoring) setBackDirectory(dir *inodes.Inode) bool {
+	var old inodes.Inode
+	if !j.then().Inode(j.job.At.Source, &old) || j.keeps(dir) {
+		return true
+	}
+	before := *dir
+	if j.job.At.Slot != 0 && j.State.Rules >= fsop.RulesToday { // a user may have changed the rest since
+		old.UID, old.GID, old.Mode, old.Lists = dir.UID, dir.GID, dir.Mode, dir.Lists
+		j.setBack(dir, &old, false)
+		return true
+	}
+	if !j.copyXattrs(dir, &old) {
+		return false
+	}
+	if j.limitCopy(&old, dir.Parent) {
+		j.note(fsop.RestoreClosed, dir)
+	}
+	j.setBack(dir, &old, *dir != before)
+	if !dir.SameRights(&before) {
+		j.record(fsop.Permissions, dir, dir.Parent, "")
+	}
+	return true
+}
+
+// place gives a directory a name of the snapshot. Unless space is short, the walk goes on after a slot.
+func (j *restoring) place(dir *inodes.Inode, slot uint64, name string, source uint64) {
+	var old, n inodes.Inode
 	known := j.then().Inode(source, &old)
 	free, ino, taken := j.View().Find(dir.Ino, name)
 	if known && !taken && free != 0 {
@@ -235,7 +267,7 @@ func (j *restoring) placeNext(dir *inodes.Inode) {
 	} else if !taken || !j.View().Inode(ino, &n) {
 		n = inodes.Inode{}
 	}
-	at.Slot = slot
+	j.job.At.Slot = slot
 	if known && (old.Type == fsop.TypeDirectory || old.Nlink == 1) { // linkedDone does that for the others
 		j.visitedByName(source)
 	}
@@ -253,17 +285,21 @@ func (j *restoring) enter(n, old *inodes.Inode, ours bool) {
 		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: ours})
 	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (ours || n.Ino == old.Ino || n.UID == old.UID || j.fixed(n.Ino)):
 		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: true}) // not another user's, who could have moved it here to lose it
-	case n.Ino == 0 || j.aboveTop() || !ours && n.Ino != old.Ino:
-		j.job.Progress.Skipped++
+	case n.Ino == 0:
+		j.note(fsop.RestoreMissing, old)
+	case j.aboveTop() || (!ours && n.Ino != old.Ino):
+		j.note(fsop.RestoreKept, n)
 	default:
 		if old.Nlink > 1 {
 			if linked, _ := j.View().Number(linkedKey(old.Ino)); linked == linkedDone|n.Ino {
+				j.limitLinked(n, old)
 				return
 			}
 			j.Keys.Put(linkedKey(old.Ino), layout.AppendNumbers(nil, new(linkedDone|n.Ino)))
 		}
-		if j.job.File = (filling{Live: n.Ino, Source: old.Ino, Counted: ours}); n.Type == fsop.TypeSymlink {
-			j.fill() // it is invalid without its target
+		j.job.File = filling{Live: n.Ino, Source: old.Ino, Counted: ours}
+		if n.Type == fsop.TypeSymlink || j.State.Rules >= fsop.RulesToday {
+			j.fill() // a link is invalid without its target, and no user should meet a small file empty
 		}
 	}
 }
@@ -294,6 +330,7 @@ func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, 
 		j.Put(n)
 		j.Reaccount(n)
 	} else {
+		j.beforeRevival(old.Ino)
 		j.budget -= inodes.CostOfChange * j.Revive(n, old, dir, j.elsewhere)
 	}
 	j.AddEntry(dir, slot, name, n.Ino)

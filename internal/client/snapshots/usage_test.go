@@ -38,6 +38,9 @@ func (f *files) charges() map[uint64]counted {
 			if record[0] == 0 {
 				record = record[32:]
 			}
+			if record[0] == 0xff { // its fate
+				record = record[3+binary.BigEndian.Uint16(record[1:]):]
+			}
 			n.Held += number(value[16:])
 			n.uid = binary.BigEndian.Uint32(record[8:])
 			all[hi-versionTag] = n

@@ -60,7 +60,7 @@ func sampleOps() []*Op {
 		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
 		&SetDirQuota{Order: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
 		&SetHeld{Order: []byte("order"), Signature: []byte("signature")}, &SurveyQuotas{Path: "/a", From: 2, Alone: true}, &FindQuota{Dir: h},
-		&RenewHandles{Order: []byte("order"), Signature: []byte("signature")}, &CheckHandles{},
+		&RenewHandles{Order: []byte("order"), Signature: []byte("signature")}, &CheckHandles{}, &ListRestoreNotes{From: 2},
 		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
@@ -178,6 +178,7 @@ func sampleResults() map[Kind]Result {
 	samples[KindListDirQuotas] = &ListDirQuotasResult{Head{}, 3, 4, 5, []DirUse{{2, DirQuota{"/a", 1, 2, 3, 4}, 1, 2, 4096, 1}}, 3}
 	samples[KindSetHeld], samples[KindFindQuota] = &SetHeldResult{Head{ENOTSYNC}}, &FindQuotaResult{Head{}, 2}
 	samples[KindRenewHandles], samples[KindCheckHandles] = &RenewHandlesResult{Head{ENOTSYNC}}, &CheckHandlesResult{Head{}, true}
+	samples[KindListRestoreNotes] = &ListRestoreNotesResult{Head{}, []RestoreNote{{RestoreKept, FileRef{2, TypeRegular, 1}}}, 3}
 	samples[KindSurveyQuotas] = &SurveyQuotasResult{Head{}, 3, 4, 5, true, 1, []DirAccount{{DirUse{Ino: 2, Bytes: 4096}, 8192, true}}, []DirParent{{2, 1}}, 3}
 	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}

@@ -88,6 +88,7 @@ const (
 	KindFindQuota
 	KindRenewHandles
 	KindCheckHandles
+	KindListRestoreNotes
 	KindEnd
 )
 

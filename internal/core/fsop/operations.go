@@ -178,4 +178,6 @@ var operations = [KindEnd]operation{
 			return checkSigned("a renewal of handles", a.Order, renewalOrderMax, a.Signature)
 		})),
 	KindCheckHandles: from(RulesRenewal, describe[CheckHandles, CheckHandlesResult]("CheckHandles", changesNothing, nil, nil)),
+
+	KindListRestoreNotes: from(RulesToday, describe[ListRestoreNotes, ListRestoreNotesResult]("ListRestoreNotes", changesNothing, nil, nil)),
 }

@@ -94,7 +94,7 @@ type RestoreProgress struct {
 	Removed  uint64 // names
 	Restored uint64 // names that came back, and files that were set back
 	Copied   uint64 // bytes
-	Skipped  uint64 // names that something else has taken meanwhile
+	Skipped  uint64 // files that it has not restored: see RestoreNote
 }
 
 // RestoreOverdraft is how many times its size a restore may fill a file system, if the replicas'

@@ -41,6 +41,8 @@ var neededFlags = map[string][]string{
 	"machine add lap":   {"--export", "/"},
 
 	"import first.tar.zst --check": {"--no-trust"},
+	"snapshot restore first":       {"/"},
+	"snapshot restore first --yes": {"/"},
 }
 
 // The commands of the last release end with the same exit codes, and print all of their JSON fields.

@@ -408,10 +408,10 @@ func (r release) compareQuotaOfDocs(t *testing.T, u *cluster) {
 // compareRestores returns to each of the release's snapshots, and then undoes that.
 func (r release) compareRestores(t *testing.T, u *cluster, c *nfsclient.Client, root nfs3.FH) {
 	t.Helper()
-	undo := undoName.FindString(u.bfsd("snapshot restore first"))
+	undo := undoName.FindString(u.bfsd("snapshot restore first /"))
 	r.compareFiles(t, c, root, "listing-first.txt")
 	for _, to := range [][2]string{{"second", "listing-second.txt"}, {undo, "listing.txt"}} {
-		u.bfsd("snapshot restore " + to[0])
+		u.bfsd("snapshot restore", to[0], "/")
 		r.compareFiles(t, c, root, to[1])
 	}
 }

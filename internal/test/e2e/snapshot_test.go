@@ -11,7 +11,9 @@ import (
 	"testing"
 
 	"bfsd/internal/test/harness"
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
+	"bfsd/nfs/nfs3"
 )
 
 // snapshotScript is what a user does after a mishap, and what programs that walk trees must not find.
@@ -144,6 +146,33 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	says(t, u.exits(1, "snapshot keep c"), `no snapshot "c"`)
 	says(t, u.bfsd("snapshot restore --cancel"), "no restore was running")
 	says(t, u.bfsd("snapshot delete --all"), "deleted 2 snapshots: a b")
+}
+
+func TestARestoreNamesWhatItKeepsAndCloses(t *testing.T) {
+	tier.Check(t)
+	takeTurn(t)
+	u := newCluster(harness.Local(t)).init().start()
+	root, c := harness.MountLibrary(t, u.nfs)
+	mkdir := func(in nfs3.FH, name string, mode uint32) nfs3.FH {
+		made, err := c.Mkdir(t.Context(), in, name, nfs3.Sattr{Mode: &mode})
+		kit.Must(t, err)
+		return made.Object
+	}
+	mkdir(mkdir(root, "ann", 0o700), "papers", 0o755)
+	_, err := c.WriteFile(t.Context(), root, "my vault", nil, 0o644)
+	kit.Must(t, err)
+	u.bfsd("snapshot create noon")
+	says(t, u.exits(2, "snapshot restore noon"), "or / for all files")
+	says(t, u.bfsd("snapshot restore noon /ann/papers --to /old"), "closed   /old/\n", "chmod opens them")
+
+	_, err = c.Remove(t.Context(), root, "my vault")
+	kit.Must(t, err)
+	mkdir(root, "my vault", 0o755)
+	policy := filepath.Join(t.TempDir(), "policy.toml")
+	kit.Write(t, policy, "version = 0\n[[export]]\npath = '/'\n[[export]]\npath = '/my vault'\n", 0o600)
+	u.bfsd("export-policy set", policy)
+	says(t, u.exits(1, "snapshot restore noon /ann --yes --to", "/my vault/ann"), "add --force")
+	says(t, u.exits(1, "snapshot restore noon /"), "kept     '/my vault/'\n", "skipped 1 name")
 }
 
 // A file is rewritten between snapshots until the file system is full. It deletes none by itself, and names the one that helps.

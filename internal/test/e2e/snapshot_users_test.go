@@ -106,7 +106,7 @@ func TestMachinesSeeARestoreAndANewNameOfTheHiddenDirectory(t *testing.T) {
 	if out := u.bfsd("snapshot diff before"); out != want {
 		t.Errorf("the diff is\n%s, want\n%s", out, want)
 	}
-	u.bfsd("snapshot restore before")
+	u.bfsd("snapshot restore before /")
 	says(t, u.bfsd("snapshot diff before --json"), `"changes": []`)
 	for _, m := range machines {
 		if out := strings.Join(strings.Fields(m.run(look)), " "); out != "notes papers draft words right" {

@@ -140,7 +140,7 @@ func (c *cluster) editAfterSnapshot(ctx context.Context) error {
 }
 
 func (c *cluster) restore(ctx context.Context) error {
-	return c.run(ctx, "snapshot", "restore", "before")
+	return c.run(ctx, "snapshot", "restore", "before", "/")
 }
 
 func (c *cluster) verifyRestore(ctx context.Context) error {

@@ -1,0 +1,44 @@
+package snapshots
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
+)
+
+// There are more notes than one answer has. Afterwards a user moves one of the files, and removes another.
+func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
+	const count = 1100
+	for _, level := range []fsop.Rules{fsop.RulesToday - 1, fsop.RulesToday} {
+		f := newFiles(t, fsstate.Config{Rules: level})
+		root := f.lookup("/")
+		dir := must[*fsstate.CreateResult](f, &fsstate.Mkdir{Dir: root, Name: "d"}).Object
+		var files []fsstate.Handle
+		var want []Note
+		for i := range count {
+			name := fmt.Sprintf("%04d", i)
+			files = append(files, must[*fsstate.CreateResult](f, &fsstate.Create{Dir: dir, Name: name}).Object)
+			want = append(want, Note{fsop.RestoreKept, fsstate.TypeRegular, "/d/" + name})
+		}
+		f.order(fsstate.SnapshotOrder{Create: "s"})
+		f.command(fsstate.SnapshotCommand{Restore: &fsstate.RestoreOrder{Snapshot: "s", Path: "/", Undo: "undo"}})
+		for _, file := range files {
+			must[fsstate.Result](f, &fsstate.Write{Object: file, Data: []byte("saved")})
+		}
+		f.settle()
+		must[fsstate.Result](f, &fsstate.Rename{FromDir: dir, FromName: "0000", ToDir: root, ToName: "a"})
+		must[fsstate.Result](f, &fsstate.Remove{Dir: dir, Name: "1099"})
+		want[0].Path, want = "/a", want[:count-1]
+		if level < fsop.RulesToday {
+			want = nil
+		}
+		got, err := RestoreNotes(Of(f.fs.Snapshot()), "s")
+		if d := cmp.Diff(want, got); d != "" || err != nil {
+			t.Errorf("level %d: %v (-want +got):\n%.1000s", level, err, d)
+		}
+	}
+}
