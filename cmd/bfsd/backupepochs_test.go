@@ -79,8 +79,8 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 		bfsd("is sound", "fsck", "--config", first(), "--id", id, "--dir", dir+"/replica-"+id)
 	}
 	for _, archive := range archives {
-		bfsd("signed by", "import", "--check", archive, "--trust", first())
-		bfsd("signed by", "import", "--check", archive, "--trust", file)
+		bfsd("signed by", "import", "--check", archive, "--drop-unsigned", "--trust", first())
+		bfsd("signed by", "import", "--check", archive, "--drop-unsigned", "--trust", file)
 	}
 
 	fresh := harness.ImportCluster(t, last, "--trust", first())
