@@ -52,7 +52,7 @@ func (w *world) mayRead(c Cred, p string) bool {
 	return reads
 }
 
-// sh runs commands that semicolons separate, as root. What it makes belongs to alice.
+// sh runs commands that semicolons separate, as root. New files belong to alice.
 func (w *world) sh(script string) {
 	w.Helper()
 	for line := range strings.SplitSeq(script, ";") {

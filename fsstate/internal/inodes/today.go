@@ -17,7 +17,7 @@ import (
 //   - by the directories above each of these, up to their export. One that is gone is guarded in
 //     the same way.
 //
-// What cannot be traced, or only in too many steps, counts as closed.
+// An inode counts as closed if it cannot be traced, or only in too many steps.
 
 // Judge says whom or what a guard lets pass.
 type Judge interface {
