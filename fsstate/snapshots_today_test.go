@@ -63,12 +63,12 @@ func TestASnapshotNeedsTodaysPermissionToo(t *testing.T) {
 func TestAReplacedFileIsAsOpenAsItsSuccessor(t *testing.T) {
 	for story, readers := range map[string]string{
 		"SAVE":                                        "both",
-		"SAVE; SAVE; SAVE":                            "both",
-		"SAVE; SAVE; rm /d/e/f":                       "both",
-		"SAVE; SAVE; rm /d/e/f; rmdir /d/e":           "both",
-		"SAVE; SAVE; mv /d/e/f /open/f":               "both",
+		"SAVES; SAVE":                                 "both",
+		"SAVES; rm /d/e/f":                            "both",
+		"SAVES; rm /d/e/f; rmdir /d/e":                "both",
+		"SAVES; mv /d/e/f /open/f":                    "both",
 		"SAVE; chmod 600 /d/e/f":                      "",
-		"SAVE; SAVE; chmod 640 /d/e/f; SAVE":          "carol",
+		"SAVES; chmod 640 /d/e/f; SAVE":               "carol",
 		"SAVE; chmod 700 /d":                          "",
 		"SAVE; chmod 600 /d/e/f; rm /d/e/f":           "",
 		"SAVE; mv /d/e/f /private/f":                  "",
@@ -77,8 +77,8 @@ func TestAReplacedFileIsAsOpenAsItsSuccessor(t *testing.T) {
 
 		"SAVE; mv /d/e/f /d/e/g; save /d/e/g; chmod 600 /d/e/g":                                    "",
 		"SAVE; mv /d/e/f /d/e/g; save /d/e/g; mv /d/e/g /private/g":                                "",
-		"SAVE; SAVE; snapshot t; SAVE; SAVE; snapshot u; rm /d/e/f; expire t":                      "both",
-		"SAVE; SAVE; snapshot t; SAVE; SAVE; snapshot u; rm /d/e/f; expire t u":                    "both",
+		"SAVES; snapshot t; SAVES; snapshot u; rm /d/e/f; expire t":                                "both",
+		"SAVES; snapshot t; SAVES; snapshot u; rm /d/e/f; expire t u":                              "both",
 		"SAVE; snapshot t; mv /d/e/f /d/e/g; snapshot u; vim /d/e/g; expire t u":                   "both",
 		"SAVE; snapshot t; mv /d/e/f /d/e/g; snapshot u; vim /d/e/g; expire t u; chmod 600 /d/e/g": "",
 		"SAVE; snapshot t; mv /d/e/f /d/e/g; save /d/e/g; expire t; chmod 600 /d/e/g":              "",
@@ -92,7 +92,7 @@ func TestAReplacedFileIsAsOpenAsItsSuccessor(t *testing.T) {
 		"SAVE; snapshot t; mv /d/e/f /open/f; snapshot u; expire t u; chmod 640 /open/f":           "carol",
 	} {
 		for _, editor := range []string{"save /d/e/f", "vim /d/e/f"} {
-			script := strings.ReplaceAll(story, "SAVE", editor)
+			script := strings.NewReplacer("SAVES", editor+";"+editor, "SAVE", editor).Replace(story)
 			t.Run(script, func(t *testing.T) { wantReaders(t, Config{}, script, readers) })
 		}
 	}

@@ -72,12 +72,13 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 // with a new store.
 func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
 	st.store, err = store.Open(so)
-	if errors.Is(err, store.ErrRules) || errors.Is(err, ErrBegunTwice) || errors.Is(err, ErrRetired) || errors.Is(err, errStopped) {
+	switch {
+	case errors.Is(err, store.ErrRules), errors.Is(err, ErrBegunTwice), errors.Is(err, ErrRetired), errors.Is(err, errStopped):
 		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
-	} else if errors.Is(err, store.ErrEpoch) {
+	case errors.Is(err, store.ErrEpoch):
 		return rec, nil, fmt.Errorf("replica %d: %w; its chain of epochs is lost: keep the store, and start the replica when it reaches "+
 			"another one, or with the cluster.toml of the current epoch", st.self, err)
-	} else if err != nil {
+	case err != nil:
 		return rec, nil, fmt.Errorf("replica %d: the store in %s cannot be used: %w; if that cannot be repaired, and bfsd status says that all "+
 			"other replicas work, stop it, and run bfsd set-aside --dir DIR with its data directory: it then fetches everything from them",
 			st.self, so.Dir, err)

@@ -45,7 +45,8 @@ func (w *Version) setFate(f *fate) {
 		b = binary.AppendUvarint(b, *n)
 	}
 	w.Bytes += uint64(len(lists)) - w.FateCharge()
-	w.storedFate = append(b, lists...)
+	b = append(b, lists...)
+	w.storedFate = b
 }
 
 // fate returns the zero value for a version without a valid one.

@@ -51,13 +51,15 @@ func (n *Inode) hasExtra() bool {
 func (n *Inode) Encode(buf *[InodeLenMax]byte) []byte {
 	b := buf[:InodeLen]
 	b[0] = byte(n.Type)
-	b[1] = 0
-	if n.Exclusive {
+	switch {
+	case n.Exclusive:
 		b[1] = 1
-	} else if n.Removed && n.Frozen {
+	case n.Removed && n.Frozen:
 		b[1] = 3
-	} else if n.Removed {
+	case n.Removed:
 		b[1] = 2
+	default:
+		b[1] = 0
 	}
 	binary.BigEndian.PutUint16(b[2:], uint16(n.Mode))
 	binary.BigEndian.PutUint32(b[4:], n.Nlink)

@@ -29,7 +29,7 @@ func modeWithoutACL(mode uint32, acl fsop.ACL) uint32 {
 // mode, a comment follows with the mode's entries. For libacl, and so for GNU tar, a comment ends
 // with its line. For bsdtar it ends at a comma, and the later entries count.
 func accessRecord(acl fsop.ACL, mode uint32) string {
-	comment := ""
+	var narrowed []string
 	for e := range acl.All() {
 		narrow := e
 		switch e.Tag {
@@ -40,11 +40,12 @@ func accessRecord(acl fsop.ACL, mode uint32) string {
 		default:
 		}
 		if narrow != e {
-			comment += "," + strings.TrimSpace(fsop.NewACL(narrow).String())
+			narrowed = append(narrowed, strings.TrimSpace(fsop.NewACL(narrow).String()))
 		}
 	}
-	if comment != "" {
-		comment = "#" + comment // libacl refuses a newline after it
+	comment := ""
+	if narrowed != nil {
+		comment = "#," + strings.Join(narrowed, ",") // libacl refuses a newline after it
 	}
 	return acl.String() + comment
 }

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,7 +29,7 @@ func (m *Mirror) locate() (string, error) {
 	}
 	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", machine, path, birth))
-	return fmt.Sprintf("%x", sum[:16]), nil
+	return hex.EncodeToString(sum[:16]), nil
 }
 
 func inodeOf(path string) (uint64, error) {

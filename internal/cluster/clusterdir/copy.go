@@ -99,7 +99,7 @@ func refuseCopyIn(dir, configPath string) error {
 	}
 	cluster, err := config.Load(configPath)
 	if err != nil {
-		return nil
+		return nil //nolint:nilerr // the caller reads the file, too, and explains what is wrong with it
 	}
 	start := "bfsd up --dir " + terminal.Quote(dir) + " --nfs HOST:PORT"
 	if (Copy{Of: s.Place}).Original(dir, cluster) != nil {

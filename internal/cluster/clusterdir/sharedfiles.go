@@ -43,7 +43,7 @@ func RefuseSharedHome(home string) error {
 	dir := filepath.Dir(absolute(home))
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	if err != nil {
-		return nil // the member has a directory of its own
+		return nil //nolint:nilerr // the member has a directory of its own
 	}
 	return FindCopy(dir, cluster, "").RefuseSharedFiles(dir, cluster)
 }
