@@ -25,6 +25,8 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 		{after: "chmod 700 /d/e", closed: "/open/old"},
 		{after: "chmod 640 /d/e/f", closed: "/open/old/f"},
 		{after: "chmod 755 /d/e/f"},
+		{before: "chmod 750 /d", after: "chmod 600 /d/e/f", closed: "/open/old /open/old/f"},
+		{before: "chmod 750 /d", after: "mv /d/e/f /private/f", closed: "/open/old /open/old/f"},
 		{after: "deny 1001 /d/e/f", closed: "/open/old/f"},
 		{after: "mv /d/e/f /private/f", closed: "/open/old/f"},
 		{after: "save /d/e/f"},
@@ -34,8 +36,6 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 		{after: "rm /d/e/f; rmdir /d/e; mkdir /d/e; write /d/e/f; chmod 600 /d/e/f", closed: "/open/old/f"},
 		{before: "chmod 711 /d/e/f", after: "chmod 700 /d/e/f", closed: "/open/old/f"},
 		{before: "mkdir /d/e/a; chmod 700 /d/e/a; ln /d/e/f /d/e/a/f", after: "rm /d/e/f", closed: "/open/old/a/f /open/old/f"},
-		{before: "mkdir /d/e/b; chmod 700 /d/e/b; ln /d/e/f /d/e/b/f", after: "rm /d/e/f", closed: "/open/old/b/f /open/old/f"},
-		{before: "mkdir /d/e/c; chmod 700 /d/e/c; ln /d/e/f /d/e/c/f", after: "rm /d/e/f", closed: "/open/old/c/f /open/old/f"},
 	} {
 		t.Run(c.before+"|"+c.after+"|"+c.to, func(t *testing.T) {
 			w := newSnapshotWorld(t, Config{})
@@ -71,5 +71,16 @@ func TestACopyOfOneFileIsNoMoreOpenThanItsSource(t *testing.T) {
 	w.keepUp()
 	if w.mayRead(bob, "/open/f") || !w.mayRead(alice, "/open/f") {
 		t.Errorf("the copy has %+v", w.attr(w.at("/open/f")))
+	}
+}
+
+// The walk meets the names in the order of their hashes, so some of these have the private name first.
+func TestACopyOfAHardLinkedFileIsClosedByEachName(t *testing.T) {
+	for _, name := range []string{"a", "b", "c", "g", "h", "i"} {
+		w := newSnapshotWorld(t, Config{})
+		w.sh(teamFiles + strings.ReplaceAll("; mkdir /d/X; chmod 700 /d/X; ln /d/e/f /d/X/f; snapshot s; rm /d/e/f; restore /d /open/old", "X", name))
+		if w.mayRead(bob, "/open/old/e/f") {
+			t.Errorf("the file's only name is in the private directory %s, and its copy is open", name)
+		}
 	}
 }

@@ -24,6 +24,7 @@ func TestARestoreKeepsAndNamesWhatUsersChangeMeanwhile(t *testing.T) {
 		{"write /open/mine", "ln /open/mine /d/mine", "kept /d/mine, kept /open/mine"},
 		{"write /open/mine", "mv /open /d/open", "kept /d/open"},
 		{"write /d/e/f", "mv /d/e/f /open/f", "kept /open/f"},
+		{"rm /d/e/f; rmdir /d/e", "mkdir /d/e; chmod 700 /d/e; write /d/e/secret", "kept /d/e"},
 		{"write /d/e/x; rm /d/e/x", "chmod 700 /d/e", "kept /d/e"},
 		{"write /d/e/x; rm /d/e/x", "write /d/e/new; write /open/new", ""},
 	} {
@@ -62,6 +63,17 @@ func TestAFileThatIsChangedAndRemovedDuringARestoreReturnsWhole(t *testing.T) {
 	w.keepUp()
 	if got, want := w.read(w.at("/d/e/f"), 0, 99), w.read(w.at("/.snapshot/s/d/e/f"), 0, 99); got != want {
 		t.Errorf("the file has %q, want %q", got, want)
+	}
+}
+
+func TestARestoreNamesACopyWhoseDirectoryHasGone(t *testing.T) {
+	w := newSnapshotWorld(t, Config{})
+	w.sh(teamFiles + "; snapshot s")
+	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d", To: "/open/copy", Undo: "undo"}})
+	w.sh("rmdir /open")
+	w.keepUp()
+	if got := w.restoreNotes("s"); !slices.Equal(got, []string{"missing /d"}) {
+		t.Errorf("the notes are %q", got)
 	}
 }
 

@@ -54,6 +54,7 @@ type office struct {
 	dropped map[uint64]bool   // inodes that users have removed
 	forked  map[string]bool   // documents that a restore or a hard link has given a second life
 	shut    map[string][]Cred // removed documents, with the users whom their own mode refused
+	current string            // the file that was chosen last
 	target  string            // of the running restore, if it makes a copy
 }
 
@@ -138,6 +139,10 @@ func (o *office) make(dir string) {
 		o.do(superuser, &Mkdir{Dir: o.at(dir), Name: name, Set: o.rights(TypeDirectory)})
 		return
 	}
+	o.makeFile(dir, name)
+}
+
+func (o *office) makeFile(dir, name string) {
 	o.tell("create", dir, name)
 	if r := o.do(superuser, &Create{Dir: o.at(dir), Name: name, Set: o.rights(TypeRegular)}).(*CreateResult); r.Status == OK {
 		o.append(r.Object)
@@ -169,7 +174,10 @@ func (o *office) change() {
 	if places[TypeRegular] == nil || places[TypeDirectory] == nil { // a restore has removed all
 		return
 	}
-	file, dir := oneIn(o, places[TypeRegular]...), oneIn(o, places[TypeDirectory]...)
+	if !slices.Contains(places[TypeRegular], o.current) || o.IntN(3) > 0 { // users often stay with one file
+		o.current = oneIn(o, places[TypeRegular]...)
+	}
+	file, dir := o.current, oneIn(o, places[TypeDirectory]...)
 	object := oneIn(o, file, file, oneIn(o, places[TypeDirectory]...))
 	h := o.at(file)
 	if o.attr(h).Mode == 0 || (o.target != "" && wideWithin(o.target, object)) {
@@ -188,7 +196,9 @@ func (o *office) change() {
 	case n < 14:
 		to := path.Join(oneIn(o, dir, path.Dir(object)), strings.TrimSpace(o.word()))
 		o.tell("mv", object, to)
-		o.rename(object, to)
+		if o.rename(object, to) && object == file && o.IntN(3) == 0 {
+			o.makeFile(path.Dir(file), path.Base(file))
+		}
 	case n < 17:
 		set := o.rights(o.attr(o.at(object)).Type)
 		set = oneIn(o, SetAttrs{Mode: set.Mode}, SetAttrs{Mode: set.Mode}, set, SetAttrs{ACL: aclOf(*set.Mode, macl{whoUser(*set.UID): 0, whoGroup: 5})})

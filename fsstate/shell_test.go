@@ -103,6 +103,13 @@ func (w *world) runWords(command string, args []string) {
 		w.takeSnapshot(last)
 	case "expire":
 		w.deleteSnapshots(args...)
+	case "restore": // from the snapshot s
+		order := RestoreOrder{Snapshot: "s", Path: args[0], Undo: "undo"}
+		if last != order.Path {
+			order.To = last
+		}
+		w.command(SnapshotCommand{Restore: &order})
+		w.keepUp()
 	case "raise":
 		w.fs.Raise(Rules(*number(10)))
 	default:

@@ -2,6 +2,8 @@ package inodes
 
 import (
 	"cmp"
+	"encoding/binary"
+	"sort"
 
 	"bfsd/fsstate/internal/layout"
 	"bfsd/internal/core/fsop"
@@ -16,7 +18,7 @@ type fate struct {
 	Name  Place // the first name that it has lost, of those that a snapshot has
 	Prior Place // the name from which it was last renamed: editors move a file aside before they remove it
 	Last  trace // itself, when it lost its last name
-	Heir  trace // another inode that had taken Name, when that left it, too
+	Heir  trace // a later holder of a name of it, when that left the name vacant
 }
 
 // Place is a name. A slot depends on the name alone, so it is the same in every directory.
@@ -36,6 +38,7 @@ type departure uint64
 const (
 	removed  departure = iota
 	replaced           // by a rename of another
+	setAside           // removed after a rename, while another inode had its prior name
 	renamed            // within its directory
 	moved              // to another directory
 )
@@ -50,54 +53,76 @@ func (r *trace) inode() Inode {
 	return Inode{Ino: r.Ino, Type: r.kind(), Mode: uint32(r.Mode), UID: uint32(r.UID), GID: uint32(r.GID), Lists: fsop.ACLs{Access: r.Access}}
 }
 
-// hadSuccessorAt reports whether an editor may have put another inode at one of the fate's names.
-func (f *fate) hadSuccessorAt(name Place) bool {
-	movedAside := name == f.Prior && name != f.Name && name.Dir == f.Last.At.Dir && f.Last.How == removed
-	return name.Slot != 0 && (movedAside || (name == f.Last.At && f.Last.How == replaced))
-}
-
-// One of these three must precede each change by which an inode loses a name.
-
-// NoteRemoval is for a name that goes.
-func (t *Table) NoteRemoval(n *Inode, at Place) { t.leave(n, at, traceOf(n, at, removed)) }
-
-// NoteReplacement is for a name that another inode takes.
-func (t *Table) NoteReplacement(n *Inode, at Place) { t.leave(n, at, traceOf(n, at, replaced)) }
-
-// NoteRename is for a name that the inode exchanges for another.
-func (t *Table) NoteRename(n *Inode, from, to Place) {
-	if from.Dir == to.Dir {
-		t.leave(n, from, traceOf(n, to, renamed))
-	} else {
-		t.leave(n, from, traceOf(n, to, moved))
+// successorsName returns the name at which an editor has put another inode in this one's place; zero if none has.
+func (f *fate) successorsName() Place {
+	switch f.Last.How {
+	case replaced:
+		return f.Last.At
+	case setAside:
+		return f.Prior
+	default:
+		return Place{}
 	}
 }
 
-func (t *Table) leave(n *Inode, at Place, r trace) {
+// One of these must precede each change by which an inode loses a name.
+
+// NoteRemoval is for a name that goes.
+func (t *Table) NoteRemoval(n *Inode, at Place) {
+	asHeir := traceOf(n, at, removed)
+	if n.Nlink > 1 && n.Type != fsop.TypeDirectory { // a link and a removal are a move
+		asHeir = traceOf(n, Place{}, moved)
+	}
+	t.leave(n, at, asHeir, removed)
+}
+
+// NoteReplacement is for a name that another inode takes.
+func (t *Table) NoteReplacement(n *Inode, at Place) { t.leave(n, at, trace{}, replaced) }
+
+// NoteHiding is for the rename by which a client removes a file that is open.
+func (t *Table) NoteHiding(n *Inode, at Place) { t.leave(n, at, traceOf(n, at, removed), renamed) }
+
+// NoteRename is for any other rename.
+func (t *Table) NoteRename(n *Inode, from, to Place) {
+	how := renamed
+	if from.Dir != to.Dir {
+		how = moved
+	}
+	t.leave(n, from, traceOf(n, to, how), how)
+}
+
+// leave records how an inode loses a name. Unless asHeir is zero, the name's earlier holders get it.
+func (t *Table) leave(n *Inode, at Place, asHeir trace, how departure) {
 	if t.State.Rules < fsop.RulesToday || t.State.Snapshots.Newest() == nil {
 		return
 	}
 	former := t.View().formerHolder(at.Dir, at.Slot, n.Ino)
-	if former != 0 && former != n.Ino {
-		t.setHeir(former, t.State.Snapshots.Newest().ID, r)
+	if former != 0 && asHeir.Ino != 0 {
+		t.tellEarlierHolders(at, asHeir, former == n.Ino)
 	}
-	goes := r.How <= replaced && (n.Nlink == 1 || n.Type == fsop.TypeDirectory)
-	if former != n.Ino && !goes && r.How <= replaced {
+	goes := how < renamed && (n.Nlink == 1 || n.Type == fsop.TypeDirectory)
+	if former != n.Ino && !goes && how < renamed {
 		return
 	}
-	s, _ := t.beginVersion(n.Ino)
-	if s.newest == nil {
+	s, begun := t.beginVersion(n.Ino)
+	if s.newest == nil || (!begun && s.last().generation() != n.Gen^t.State.generationMask(n.Ino)) { // a copy has taken the number
 		return
+	}
+	var news fate
+	if former == n.Ino {
+		news.Name = at
+	}
+	if how >= renamed {
+		news.Prior = at
 	}
 	s.last().changeFate(func(f *fate) {
-		if former == n.Ino {
-			f.Name = cmp.Or(f.Name, at)
+		if how == removed && f.Last.Ino == 0 && f.Prior.Slot != 0 && t.View().holderAt(f.Prior.Dir, f.Prior.Slot) != 0 {
+			how = setAside
 		}
-		if r.How > replaced {
-			f.Prior = at
-		} else if goes {
-			f.Last = r
+		if goes {
+			news.Last = traceOf(n, at, how)
 		}
+		f.add(news)
 	})
 	t.putVersion(s.last())
 }
@@ -134,70 +159,96 @@ func (v View) holderAt(hi, slot uint64) uint64 {
 	return ino
 }
 
-// setHeir changes an inode's first version from a layer on.
-func (t *Table) setHeir(ino, layer uint64, heir trace) {
-	if versions := t.View().Versions(ino, layer, noLayer); len(versions) > 0 {
-		versions[0].changeFate(func(f *fate) { f.Heir = laterHeir(f.Heir, heir) })
-		t.putVersion(&versions[0])
+// tellEarlierHolders makes an inode the heir of those that snapshots have at a name, the newest
+// first. If it has had the name since the newest snapshot, only snapshots that lack it can have others.
+func (t *Table) tellEarlierHolders(at Place, heir trace, settled bool) {
+	last := uint64(noLayer)
+	if settled {
+		last = t.State.Snapshots.lastLayerWithout(heir.Ino)
+	}
+	for last > 0 {
+		k, ok := t.View().FromEnd(VersionKey(at.Dir, 0), VersionKey(at.Dir, last), 0)
+		if !ok {
+			return
+		}
+		holder := t.View().holderAt(LayerBits(k.Lo)|at.Dir, at.Slot)
+		if holder != 0 && holder != heir.Ino && !t.setHeir(holder, heir) {
+			return // so a name that is used again and again costs little
+		}
+		last = k.Lo - 1
 	}
 }
 
-// laterHeir chooses between two holders of a name. One that was moved away has taken the contents
-// along, so what came after it is another file.
-func laterHeir(first, second trace) trace {
-	if first.How == moved || second.Ino == 0 {
-		return first
+// lastLayerWithout returns the newest layer from before an inode was made; 0 if there is none.
+func (s *snapshots) lastLayerWithout(ino uint64) uint64 {
+	i := sort.Search(len(s.Layers), func(i int) bool { return s.Layers[i].NextIno > ino })
+	if i == 0 {
+		return 0
 	}
-	return second
+	return s.Layers[i-1].ID
+}
+
+// setHeir gives an inode's last version an heir. It reports false if that brings nothing new, which
+// then also holds for the earlier holders of the name.
+func (t *Table) setHeir(ino uint64, heir trace) bool {
+	versions := t.View().Versions(ino, 0, noLayer)
+	if len(versions) == 0 {
+		return true
+	}
+	w := &versions[len(versions)-1]
+	f := w.fate()
+	alike := f.Heir
+	alike.Ino = heir.Ino
+	if alike == heir || t.View().outlasts(&f.Heir, &heir) {
+		return false
+	}
+	f.Heir = heir
+	w.setFate(&f)
+	t.putVersion(w)
+	return true
+}
+
+// outlasts reports whether an heir has taken the contents along, so that the name's next holder is
+// another file. It has not if an editor merely saved it.
+func (v View) outlasts(heir, next *trace) bool {
+	switch {
+	case heir.Ino == 0:
+		return false
+	case heir.How == removed:
+		return next.Mode&^heir.Mode&0o044 != 0 || (heir.Access != "" && heir.Access != next.Access)
+	case heir.How == renamed:
+		return v.Inode(heir.Ino, new(Inode)) || (heir.At != next.At && v.holderAt(heir.At.Dir, heir.At.Slot) != 0)
+	}
+	return true
 }
 
 // inheritFate adds to a version's fate that of the next one, which goes.
 func (w *Version) inheritFate(next *Version) {
-	if next.storedFate == nil {
-		return
+	if next.storedFate != nil && w.generation() == next.generation() {
+		w.changeFate(func(f *fate) { f.add(next.fate()) })
 	}
-	w.changeFate(func(f *fate) { f.add(next.fate()) })
 }
 
+// generation returns the stored one. It tells an inode from a copy that a restore has given its number.
+func (w *Version) generation() uint64 {
+	if len(w.Record) < InodeLen {
+		return 0
+	}
+	return binary.BigEndian.Uint64(w.Record[generationOffset:])
+}
+
+// exists reports whether the version's link count is not 0: see Version.Record.
+func (w *Version) exists() bool {
+	return len(w.Record) >= InodeLen && binary.BigEndian.Uint32(w.Record[4:]) > 0
+}
+
+// add continues a fate. An inode that loses a name after its end has been restored, which undoes that end.
 func (f *fate) add(later fate) {
-	f.Name, f.Last = cmp.Or(f.Name, later.Name), cmp.Or(f.Last, later.Last)
-	f.Prior, f.Heir = cmp.Or(later.Prior, f.Prior), laterHeir(f.Heir, later.Heir)
-}
-
-// asHeir returns what is left to know of an inode that is gone, for an earlier holder of its name.
-func (f *fate) asHeir(name Place) trace {
-	f.Name = name
-	heir := f.Last
-	switch {
-	case f.Heir.How == moved:
-		return f.Heir
-	case f.hadSuccessorAt(f.Prior):
-		heir.At, heir.How = f.Prior, moved
-	case heir.At != name && heir.How == replaced:
-		heir.How = moved
-	default:
-		return cmp.Or(f.Heir, heir)
+	if f.Last.Ino != 0 && (later.Last.Ino != 0 || later.Prior.Slot != 0) {
+		*f = fate{Name: f.Name}
 	}
-	return heir
-}
-
-// passHolderOn is called before a layer drops a directory's entry, because the older one has its
-// own. If the name is vacant now, the dropped entry may be all that leads to its last holder.
-func (t *Table) passHolderOn(older, dropped *Version, slot uint64) {
-	v := t.View()
-	first, next := v.holderAt(older.Key(slot).Hi, slot), v.holderAt(dropped.Key(slot).Hi, slot)
-	if first == 0 || next == 0 || first == next || v.holderAt(older.Ino, slot) != 0 {
-		return
-	}
-	var all fate
-	for _, w := range v.Versions(next, older.Layer, noLayer) {
-		all.add(w.fate())
-	}
-	heir := all.asHeir(Place{older.Ino, slot})
-	if n := new(Inode); v.Inode(next, n) {
-		heir = traceOf(n, Place{Dir: v.FirstParent(n)}, moved)
-	}
-	if heir.Ino != 0 {
-		t.setHeir(first, older.Layer, heir)
+	f.Name, f.Prior, f.Last = cmp.Or(f.Name, later.Name), cmp.Or(later.Prior, f.Prior), cmp.Or(later.Last, f.Last)
+	if f.Heir.How != moved {
+		f.Heir = cmp.Or(later.Heir, f.Heir)
 	}
 }

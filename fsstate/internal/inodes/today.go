@@ -12,8 +12,8 @@ import (
 // From fsop.RulesToday on, an object of a snapshot is guarded by what has become of it:
 //
 //   - if it still exists, by itself;
-//   - otherwise by itself as it was when it went (fate.go), and by the inode that has its name now,
-//     or had it last. Editors save a file by replacing it;
+//   - otherwise by itself as it was when it went (fate.go), by the inode that has its name now, and
+//     by one that had it in between and took the contents along. Editors save a file by replacing it;
 //   - by the directories above each of these, up to their export. One that is gone is guarded in
 //     the same way.
 //
@@ -76,6 +76,8 @@ func (g *Guards) followDirectory(ino uint64) outcome {
 	switch {
 	case ino == g.openDir:
 		return outcome{true, ino}
+	case g.gone[ino] != outcome{}:
+		return g.gone[ino]
 	case g.Then.Inode(ino, &n):
 		return g.follow(&n, true)
 	case g.Then.Present().Inode(ino, &n):
@@ -146,84 +148,93 @@ func (g *Guards) followGone(ino uint64, above bool) outcome {
 		g.gone = map[uint64]outcome{}
 	}
 	g.gone[ino] = outcome{open: true}
-	result := g.followFates(ino, above)
+	result := g.followFate(ino, above)
 	g.gone[ino] = result
 	return result
 }
 
-func (g *Guards) followFates(ino uint64, above bool) outcome {
-	fates := g.fates(ino)
-	result := outcome{open: fates != nil}
-	var kind fsop.FileType
-	for i := range fates {
-		kind = cmp.Or(kind, fates[i].Last.kind())
+func (g *Guards) followFate(ino uint64, above bool) outcome {
+	f := g.fateOf(ino)
+	if f.Last.Ino == 0 || g.steps > stepsMax {
+		return outcome{}
 	}
-	for i := range fates {
-		next := g.followFate(ino, &fates[i], kind, above)
-		result = outcome{result.open && next.open && g.steps <= stepsMax, cmp.Or(result.live, next.live)}
-	}
-	return result
-}
-
-// followFate judges what one version knows of an inode's end, and the later holders of its names.
-func (g *Guards) followFate(ino uint64, f *fate, kind fsop.FileType, above bool) outcome {
-	result := outcome{open: f.Last.Ino == 0 || g.passesTrace(&f.Last, above)}
-	names := []Place{f.Name, f.Prior, f.Last.At}
+	// A successor that has left a name which no snapshot has cannot be traced.
+	wanted := f.successorsName()
+	explained := wanted.Slot == 0 || (f.Heir.Ino != 0 && (f.Heir.How != removed || f.Heir.At == wanted))
+	result := outcome{open: true}
+	names := [...]Place{f.Name, f.Prior, f.Last.At}
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
 			continue
 		}
-		holder, succeeded := g.followName(name, ino, kind, above)
-		switch {
-		case name == f.Name && f.Heir.kind() == kind:
-			holder.open = holder.open && g.passesHeir(&f.Heir, succeeded, above)
-		case f.hadSuccessorAt(name) && !succeeded: // it has left a name that no snapshot has
-			holder.open = false
+		holder := g.followName(name, f.Last.kind(), above)
+		if holder.live == ino { // a restore has brought the directory back
+			return holder
 		}
+		explained = explained || (name == wanted && holder.live != 0)
 		result = outcome{result.open && holder.open, cmp.Or(result.live, holder.live)}
 	}
+	hasHeir := f.Heir.Type == f.Last.Type
+	result.open = result.open && explained && g.passesTrace(&f.Last, above) && (!hasHeir || g.passesHeir(&f.Heir, result.live != 0, above))
 	return result
 }
 
-// fates returns those of an inode's versions; nil if it has none, or if there are no steps left.
-func (g *Guards) fates(ino uint64) (list []fate) {
-	var last Inode
-	went := false
+// fateOf joins the fates of an inode's versions, from the snapshot's on.
+func (g *Guards) fateOf(ino uint64) (f fate) {
+	var last Version
+	var record []byte // the last one in which it exists
 	g.Then.Reader.Scan(VersionKey(ino, g.Then.Past.ID), VersionKey(ino, noLayer), func(k tree.Key, b []byte) bool {
-		var n Inode
 		w, _ := ParseVersion(k, b)
-		if n.Decode(ino, w.Record) && n.Nlink > 0 {
-			last = n
-		}
-		if w.storedFate != nil {
-			list = append(list, w.fate())
-			went = went || list[len(list)-1].Last.Ino != 0
-		}
 		g.steps++
+		switch {
+		case last.Ino != 0 && w.generation() != last.generation(): // only a name's heir concerns the original
+			f.add(fate{Heir: w.fate().Heir})
+			return true
+		case w.storedFate != nil:
+			f.add(w.fate())
+		}
+		last = w
+		if w.exists() {
+			record = w.Record
+		}
 		return true
 	})
-	if g.steps > stepsMax {
-		return nil
+	var n Inode
+	if f.Last.Ino == 0 && g.steps <= stepsMax && n.Decode(ino, record) { // it went before RulesToday
+		dir := cmp.Or(n.Parent, g.Then.FirstParent(&n))
+		f.Last = traceOf(&n, Place{dir, g.searchName(ino, dir)}, removed)
 	}
-	if went || last.Ino == 0 {
-		return list
-	}
-	// It went before RulesToday.
-	dir := cmp.Or(last.Parent, g.Then.FirstParent(&last))
-	return append(list, fate{Last: traceOf(&last, Place{dir, g.searchName(ino, dir)}, removed)})
+	return f
 }
 
-// searchName returns the slot of an inode among the entries that layers have of a directory. It is
-// 0 if there is none, or if nothing can have that name now.
+// searchName returns the slot that an inode had in a directory, if that name is in use now; otherwise
+// 0. It searches today's entries or the layers', whichever are fewer.
 func (g *Guards) searchName(ino, dir uint64) (slot uint64) {
-	var now Inode
-	if !g.Then.Present().Inode(g.followDirectory(dir).live, &now) || now.Size == 0 {
+	today, layers := g.followDirectory(dir).live, g.Then.Sources(dir, g.Then.Past.ID)
+	if today == 0 {
 		return 0
 	}
-	for _, w := range g.Then.Versions(dir, g.Then.Past.ID, noLayer) {
-		g.Then.Reader.Scan(w.Key(layout.SlotEntry), w.Key(layout.SlotEntryMax), func(k tree.Key, b []byte) bool {
-			if holder, _, _ := ParseEntry(b); holder == ino && slot == 0 {
-				slot = k.Lo
+	layers = layers[:len(layers)-1]
+	scanned, changed := layers, uint64(0)
+	for _, hi := range layers {
+		changed += g.Then.Count(layout.EntryRange(hi, 0))
+	}
+	if g.Then.Count(layout.EntryRange(today, 0))*uint64(len(layers)) < changed {
+		scanned = []uint64{today}
+	}
+	for _, hi := range scanned {
+		lo, end := layout.EntryRange(hi, 0)
+		g.Then.Reader.Scan(lo, end, func(k tree.Key, b []byte) bool {
+			holder, _, _ := ParseEntry(b)
+			if hi == today {
+				g.steps += len(layers)
+				had := func(layer uint64) bool { return g.Then.holderAt(layer, k.Lo) == ino }
+				if slices.ContainsFunc(layers, had) {
+					holder = ino
+				}
+			}
+			if holder == ino {
+				slot = cmp.Or(slot, k.Lo)
 			}
 			g.steps++
 			return slot == 0 && g.steps <= stepsMax
@@ -237,54 +248,34 @@ func (g *Guards) passesTrace(r *trace, above bool) bool {
 	return g.passes(&n, above) && g.followDirectory(r.At.Dir).open
 }
 
-// passesHeir judges an inode that has left a name. succeeded says that another has had the name since.
+// passesHeir judges an inode that has left a name. succeeded says that another has the name now.
 func (g *Guards) passesHeir(heir *trace, succeeded, above bool) bool {
+	if heir.How == removed {
+		return g.passesTrace(heir, above)
+	}
+	// The earlier holders of a name may know an older inode that had the same new name.
+	holder := g.followName(heir.At, heir.kind(), above)
 	var n Inode
 	switch {
 	case g.Then.Present().Inode(heir.Ino, &n):
-		return g.passesLive(&n, above)
-	case g.appendLayers(nil, heir.Ino) != nil:
-		return g.followGone(heir.Ino, above).open
+		return holder.open && g.passesLive(&n, above)
+	case g.Then.FirstKeys(VersionKey(heir.Ino, g.Then.Past.ID), VersionKey(heir.Ino, noLayer), 1) != nil:
+		return holder.open && g.followGone(heir.Ino, above).open
 	}
-	if heir.How <= replaced {
-		return g.passesTrace(heir, above)
-	}
-	// No snapshot has seen its end. It may have been saved again elsewhere, unless an editor moved it aside.
-	holder, found := g.followName(heir.At, heir.Ino, heir.kind(), above)
-	return g.passesTrace(heir, above) && holder.open && (found || (heir.How == renamed && succeeded))
+	// No snapshot has seen its end. It may have been saved and moved on, unless an editor set it aside.
+	return holder.open && g.passesTrace(heir, above) && (holder.live != 0 || (heir.How == renamed && succeeded))
 }
 
-// followName judges the inode that has a name now, or had it last, and reports whether there is one.
-// The inode that is being traced does not count, and nor does one of another type.
-func (g *Guards) followName(name Place, traced uint64, kind fsop.FileType, above bool) (_ outcome, found bool) {
+// followName judges the inode that has a name now. One of another type does not count.
+func (g *Guards) followName(name Place, kind fsop.FileType, above bool) outcome {
 	if name.Slot == 0 {
-		return outcome{open: true}, false
+		return outcome{open: true}
 	}
 	var n Inode
 	live := g.Then.Present()
 	dir := g.followDirectory(name.Dir).live
-	if dir != 0 && live.Inode(live.holderAt(dir, name.Slot), &n) && n.Type == kind {
-		return outcome{g.passesLive(&n, above), n.Ino}, true
+	if dir == 0 || !live.Inode(live.holderAt(dir, name.Slot), &n) || n.Type != kind {
+		return outcome{open: true}
 	}
-	var layers [4]uint64
-	for _, layer := range slices.Backward(g.appendLayers(layers[:0], name.Dir)) {
-		holder := live.holderAt(LayerBits(layer)|name.Dir, name.Slot)
-		if holder == traced {
-			break
-		}
-		if live.since(layer).Inode(holder, &n) && n.Type == kind {
-			return g.follow(&n, above), true
-		}
-	}
-	return outcome{open: true}, false
-}
-
-// appendLayers appends the layers that have a version of an inode, from the snapshot's on.
-func (g *Guards) appendLayers(layers []uint64, ino uint64) []uint64 {
-	g.Then.Keys(VersionKey(ino, g.Then.Past.ID), VersionKey(ino, noLayer), func(k tree.Key) bool {
-		layers = append(layers, k.Lo)
-		return true
-	})
-	g.steps += len(layers)
-	return layers
+	return outcome{g.passesLive(&n, above), n.Ino}
 }

@@ -199,7 +199,12 @@ func performMove(t *inodes.Table, m *move, now fsop.Time) {
 	src := &m.src.n
 	isDir := src.Type == fsop.TypeDirectory
 	target := inodes.Place{Dir: m.to.Ino, Slot: m.dst.slot}
-	t.NoteRename(src, inodes.Place{Dir: m.from.Ino, Slot: m.src.slot}, target)
+	source := inodes.Place{Dir: m.from.Ino, Slot: m.src.slot}
+	if m.hides() && m.to == &m.from {
+		t.NoteHiding(src, source)
+	} else {
+		t.NoteRename(src, source, target)
+	}
 	if m.replaces {
 		t.NoteReplacement(&m.dst.n, target)
 		t.SetEntry(m.to, m.dst.slot, m.dst.name, src.Ino)

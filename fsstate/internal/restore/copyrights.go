@@ -12,8 +12,9 @@ import (
 // From fsop.RulesToday on, a copy at another path gets no reader whom its source keeps out, either
 // in the snapshot or today (inodes/today.go). The state knows no user's groups, so it compares the
 // rights themselves: each guard of the source must be open to all, or be matched by the copy or by a
-// directory above that. Otherwise the copy is for its owner alone. Below such a directory, the
-// owner's files need nothing more, so usually only the top of a tree changes.
+// directory above that. Otherwise the copy is for its owner alone. If that happens to the top
+// of the tree, it stands for its own guards, so that the owner's files below need not change for them.
+// It stands for no others, because the operator will open it for those who pass these.
 
 // gatesMax bounds the directories above a copy with which each guard is compared.
 const gatesMax = 64
@@ -24,6 +25,7 @@ type copyJudge struct {
 	owner  uint32
 	gates  []inodes.Inode // dir and those above it that are not open to all
 	region uint64
+	ofTop  *wayToTop
 	opens  bool          // the operator has allowed another export
 	old    *inodes.Inode // the present copy's model
 	behind bool          // the guards above the restored path, as the snapshot has them, are matched
@@ -41,7 +43,7 @@ func (j *restoring) limitCopy(old *inodes.Inode, dir uint64) bool {
 	}
 	c := j.judge
 	c.old = old
-	if c.isFor(old.UID) || (c.behind && c.guards.Pass(old)) {
+	if c.behind && c.guards.Pass(old) {
 		return false
 	}
 	old.Mode &^= 0o077
@@ -59,17 +61,55 @@ func (j *restoring) limitLinked(n, old *inodes.Inode) {
 
 func (j *restoring) newJudge(dir uint64, owner uint32) *copyJudge {
 	c := &copyJudge{dir: dir, owner: owner, opens: j.job.Open}
+	if j.judge == nil {
+		c.ofTop = j.findWayToTop()
+	} else {
+		c.ofTop = j.judge.ofTop
+	}
 	c.guards = inodes.Guards{Then: j.then(), Judge: c}
 	c.gates, c.region = j.closedAbove(j.View(), dir)
 	c.gates = c.gates[:min(len(c.gates), gatesMax)]
-	c.behind = true
-	if source := path.Clean(restoreOrder(j.View(), &j.job).Path); source != "/" && !j.exportedThen(j.job.Source) {
-		above, _ := j.then().DirectoryAt(path.Dir(source))
-		shelters, _ := j.closedAbove(j.then(), above)
-		c.behind = !slices.ContainsFunc(shelters, func(n inodes.Inode) bool { return !c.Directory(&n) })
-	}
+	c.behind = !slices.ContainsFunc(c.ofTop.then, func(n inodes.Inode) bool { return !c.Directory(&n) })
 	return c
 }
+
+// wayToTop is what guards the restored path. As an inodes.Judge, it collects today's guards.
+type wayToTop struct {
+	then []inodes.Inode  // the snapshot's directories above it that are not open to all
+	all  map[uint64]bool // these, today's, and the top itself
+	copy uint64          // the top's copy, if that is a directory
+}
+
+func (j *restoring) findWayToTop() *wayToTop {
+	w := &wayToTop{all: map[uint64]bool{}}
+	order := restoreOrder(j.View(), &j.job)
+	w.copy, _ = j.View().DirectoryAt(order.To)
+	source := path.Clean(order.Path)
+	if source != "/" && !j.exportedThen(j.job.Source) {
+		above, _ := j.then().DirectoryAt(path.Dir(source))
+		w.then, _ = j.closedAbove(j.then(), above)
+	}
+	for i := range w.then {
+		w.all[w.then[i].Ino] = true
+	}
+	var top inodes.Inode
+	if j.then().Inode(j.job.Source, &top) {
+		(&inodes.Guards{Then: j.then(), Judge: w}).Pass(&top)
+	}
+	return w
+}
+
+// Object implements inodes.Judge.
+func (w *wayToTop) Object(n *inodes.Inode) bool { return w.Directory(n) }
+
+// Directory implements inodes.Judge.
+func (w *wayToTop) Directory(n *inodes.Inode) bool {
+	w.all[n.Ino] = true
+	return true
+}
+
+// Export implements inodes.Judge.
+func (*wayToTop) Export(uint64) bool { return true }
 
 func (j *restoring) exportedThen(dir uint64) bool {
 	p := j.then().FormerPolicy()
@@ -115,11 +155,12 @@ func (c *copyJudge) Object(n *inodes.Inode) bool {
 
 // Directory implements inodes.Judge.
 func (c *copyJudge) Directory(n *inodes.Inode) bool {
-	if openToAll(n, inodes.MayExec) || c.isFor(n.UID) {
+	if openToAll(n, inodes.MayExec) || (c.ofTop.all[n.Ino] && (c.isFor(c.owner) || c.isFor(n.UID))) {
 		return true
 	}
 	return slices.ContainsFunc(c.gates, func(gate inodes.Inode) bool {
-		return covers(n, &gate, inodes.MayExec) && gate.UID == n.UID
+		counts := gate.Ino != c.ofTop.copy || c.ofTop.all[n.Ino]
+		return counts && gate.UID == n.UID && covers(n, &gate, inodes.MayExec)
 	})
 }
 

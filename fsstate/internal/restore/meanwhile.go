@@ -91,6 +91,11 @@ func (j *restoring) keeps(n *inodes.Inode) bool {
 	return true
 }
 
+// madeMeanwhile reports whether a live inode is younger than the restore.
+func (j *restoring) madeMeanwhile(n *inodes.Inode) bool {
+	return j.State.Rules >= fsop.RulesToday && n.Ino >= j.job.Born
+}
+
 // beforeRevival deals with the mark of an old inode for which a new one is about to be made. A user
 // has either moved it, and it stays there, or removed it, and its number is free again.
 func (j *restoring) beforeRevival(ino uint64) {

@@ -283,9 +283,14 @@ func (j *restoring) enter(n, old *inodes.Inode, ours bool) {
 	switch {
 	case n.Type == fsop.TypeDirectory && j.aboveTop():
 		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: ours})
+	case !ours && j.madeMeanwhile(n) && !n.SameRights(old): // either its files or the old ones would get other readers
+		j.note(fsop.RestoreKept, n)
 	case n.Type == fsop.TypeDirectory && old.Type == fsop.TypeDirectory && (ours || n.Ino == old.Ino || n.UID == old.UID || j.fixed(n.Ino)):
 		j.descend(visit{Live: n.Ino, Source: old.Ino, Own: true}) // not another user's, who could have moved it here to lose it
 	case n.Ino == 0:
+		if old.Ino == 0 { // a directory above a copy has gone
+			j.then().Inode(j.job.Source, old)
+		}
 		j.note(fsop.RestoreMissing, old)
 	case j.aboveTop() || (!ours && n.Ino != old.Ino):
 		j.note(fsop.RestoreKept, n)

@@ -173,6 +173,7 @@ func TestARestoreNamesWhatItKeepsAndCloses(t *testing.T) {
 	u.bfsd("export-policy set", policy)
 	says(t, u.exits(1, "snapshot restore noon /ann --yes --to", "/my vault/ann"), "add --force")
 	says(t, u.exits(1, "snapshot restore noon /"), "kept     '/my vault/'\n", "skipped 1 name")
+	says(t, u.bfsd("snapshot list"), "restore noon / has skipped 1 name\nkept     '/my vault/'\n")
 }
 
 // A file is rewritten between snapshots until the file system is full. It deletes none by itself, and names the one that helps.
