@@ -20,7 +20,7 @@
 //	                            access control lists SCHILY.acl records, beside a mode that is safe without them
 //	                            (acl.go). Holes are zeros, as far as a budget allows (holes.go).
 //	…/files/too-deep-ROOT/N/    a directory (inode N) whose path would be too long for programs, with its contents
-//	bfsd-backup/sparse          only if files are sparse: see tripwire
+//	bfsd-backup/sparse          only if files are sparse: see busybox.go
 //	bfsd-backup/undo            only if the manifest has a Checkpoint: the pairs in which that differs, as in state, with
 //	                            the length 65535 for a key that it lacks; then their SHA-256
 //

@@ -2,8 +2,6 @@ package backup
 
 import (
 	"fmt"
-	"iter"
-	"path"
 	"strconv"
 	"strings"
 
@@ -15,7 +13,7 @@ import (
 //
 // Any user can make a hole of terabytes, so the zeros of an archive have a budget. A file may use
 // half of what is left, which keeps some for the small holes after it. Any other file is sparse in
-// GNU tar's format 1.0, and is named in the tripwire.
+// GNU tar's format 1.0, which BusyBox is made to refuse (busybox.go).
 const (
 	zerosBase     = 128 << 20 // bytes of the budget
 	zerosShare    = 16        // and one in so many bytes of the state
@@ -41,38 +39,6 @@ func encodeMap(runs []run, size uint64) []byte {
 		b = fmt.Appendf(b, "%d\n%d\n", r.offset, r.size)
 	}
 	return b
-}
-
-// standIn returns the path at which a tar that knows no sparse files leaves the map and the pieces
-// of one. It is in the file's directory, whose permissions thus still protect it.
-func standIn(file string, ino uint64) string {
-	const nameKept = 200 // bytes, so that the new name has at most 255
-	dir, name := path.Split(file)
-	name = strings.ToValidUTF8(name[:min(len(name), nameKept)], "")
-	return fmt.Sprintf("%sGNUSparseFile.%d.%s", dir, ino, name)
-}
-
-// tripwire yields the entry that makes BusyBox fail, with a reason, if it was to unpack one of these
-// sparse files; nothing if there are none. Only a pax record has the entry's size, so BusyBox, which
-// ignores that, takes the data for headers. They are hard links from the files' paths to a missing
-// one, and it makes hard links after all else. Other programs see an ordinary file outside files/.
-func tripwire(sparse []string, m *Manifest) iter.Seq[[]byte] {
-	missing := filesPath + "/this tar cannot unpack large sparse files, use GNU tar " + m.unusedName()
-	link := func(file string) []byte { return (&entry{path: file, typ: typeLink, link: missing}).header() }
-	return func(yield func([]byte) bool) {
-		size := 0
-		for _, file := range sparse {
-			size += len(link(file))
-		}
-		if size == 0 {
-			return
-		}
-		plain := metaEntry(tripwirePath, m.Taken.Unix()*1e9, 0).block()
-		more := yield(append(extension(typeExtended, record("size", strconv.Itoa(size))), plain...))
-		for i := 0; more && i < len(sparse); i++ {
-			more = yield(link(sparse[i]))
-		}
-	}
 }
 
 // readMap reads a file's map, whose text has at most size bytes. It accepts only the exact output of

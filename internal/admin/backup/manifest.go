@@ -73,7 +73,7 @@ type stateFile struct {
 // manifestHead is part of the format, like all comments: a reader refuses a manifest with other bytes.
 const manifestHead = "# A bfsd backup: files/ is the tree. bfsd backup verify checks it, and bfsd backup restore makes a new cluster of it.\n" +
 	"# Unpack by hand, on a local disk:  mkdir -m 700 DIR && tar -xpf ARCHIVE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files\n" +
-	"# BusyBox has neither --acls nor --xattrs. bfsd put copies the files into a running cluster, with their ACLs.\n\n"
+	"# BusyBox has neither --acls nor --xattrs. To bring files back into a running cluster, follow docs/backup.md.\n\n"
 
 // oldComments turns the comments into those of versions 1 and 2.
 var oldComments = strings.NewReplacer(

@@ -42,5 +42,9 @@ func (e *entry) oldRecords() string {
 
 // plain reports whether a name is short and ASCII.
 func plain(name string) bool {
-	return len(name) <= nameMax && !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
+	return len(name) <= nameMax && ascii(name)
+}
+
+func ascii(name string) bool {
+	return !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf })
 }

@@ -77,11 +77,12 @@ func TestTheManifestsOfEarlierReleasesOpen(t *testing.T) {
 // A reader accepts only the bytes that it would write, comments included. So whatever changes this
 // sum needs a new version.
 func TestVersion3KeepsItsBytes(t *testing.T) {
-	const want = "7179d27c84fb88d99e2a3cd9eb5cbb70e8cec84dcf09a760a159929fed827650"
+	const want = "eef8327016890f5acbd836c142a55fd40f8b4efe440729faf027ebb8f7931502"
 	b := everything(t)
 	b.fs.Raise(fsop.RulesXattrs + 1)
 	b.do(&fsstate.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
 	b.set(b.at("/directory/large"), fsstate.SetAttrs{ACL: aclFor(1)})
+	b.do(&fsstate.Link{Object: b.at("/holes/at the very end"), Dir: b.root(), Name: "é, a sparse link"})
 	s := b.fs.Snapshot()
 	m := manifestOf(s)
 	m.Lost, m.Missing, m.Chain = 1, 2, []byte("a link\n")
