@@ -23,6 +23,7 @@ type quirks struct {
 	ignoresCase    bool    // and, like vfat, calls a name with a colon invalid
 	inode          *uint64 // of all files but directories, which then also have one time
 	interrupts     bool    // calls often fail with EINTR
+	falseHoles     bool    // files have no blocks, and SEEK_DATA finds nothing
 }
 
 // Opcodes of <linux/fuse.h>.
@@ -41,6 +42,7 @@ const (
 	fuseReaddir     = 28
 	fuseInterrupt   = 36
 	fuseBatchForget = 42
+	fuseLseek       = 46
 )
 
 // fuseServer shows a directory read-only, and lets the kernel cache neither names nor attributes.
@@ -126,6 +128,10 @@ func (f *fuseServer) answer(opcode uint32, path string, args []byte) ([]byte, er
 		return make([]byte, 16), nil
 	case fuseStatfs:
 		return make([]byte, 80), nil
+	case fuseLseek:
+		if f.falseHoles {
+			return nil, unix.ENXIO
+		}
 	case fuseListxattr:
 		return nil, nil
 	case fuseGetxattr:
@@ -177,6 +183,9 @@ func (f *fuseServer) attr(path string) ([]byte, error) {
 	seconds := int64(s.Mtim.Sec) //nolint:unconvert // 32 bits on some systems
 	if f.inode != nil && s.Mode&unix.S_IFMT != unix.S_IFDIR {
 		s.Ino, seconds = *f.inode, 1e9
+	}
+	if f.falseHoles {
+		s.Blocks = 0
 	}
 	return pack(s.Ino, s.Size, s.Blocks, []int64{seconds, seconds, seconds}, [12]byte{}, s.Mode, uint32(s.Nlink), s.Uid, s.Gid, [12]byte{}), err
 }

@@ -11,9 +11,9 @@ import (
 
 const zfsSuperMagic = 0x2fc12fc1
 
-// uniqueInodes are the file systems whose inode numbers identify files. Others, such as FUSE and
-// SMB, pass on whatever their server says.
-var uniqueInodes = []uint32{
+// reliable are the file systems whose inode numbers identify files, and whose holes hide no data.
+// Others, such as FUSE and SMB, pass on whatever their server says.
+var reliable = []uint32{
 	unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, zfsSuperMagic, unix.F2FS_SUPER_MAGIC,
 	unix.TMPFS_MAGIC, unix.OVERLAYFS_SUPER_MAGIC, unix.NFS_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC,
 }
@@ -33,7 +33,8 @@ func (s *source) probeMount() error {
 	if !showsLists {
 		s.lost = append(s.lost, "ACLs, if the source has any: this mount does not show them, and modes alone may allow more")
 	}
-	s.mount = mount{hasUniqueInodes: slices.Contains(uniqueInodes, uint32(stat.Type))}
+	isReliable := slices.Contains(reliable, uint32(stat.Type))
+	s.mount = mount{hasUniqueInodes: isReliable, hasTrueHoles: isReliable}
 	if stat.Type != unix.NFS_SUPER_MAGIC {
 		return nil
 	}

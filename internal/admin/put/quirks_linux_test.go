@@ -56,6 +56,15 @@ func TestFilesWithOneInodeNumberKeepTheirOwnContents(t *testing.T) {
 	}
 }
 
+func TestDataInFalseHolesAreCopiedAndChecked(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "echo words >f; truncate -s 6 empty; touch -d 2020-01-01 empty")
+	m.throughFUSE(&quirks{falseHoles: true})
+	m.must(Copy, Check)
+	m.equalsLocal()
+	m.sh("echo words >empty; touch -d 2020-01-01 empty")
+	m.fails(Check, `empty": the contents differ`)
+}
+
 const (
 	oldSpelling = "mkdir Projects; echo old | tee Offer.txt Projects/plan Projects/removed kept a:b"
 	newSpelling = "mv Offer.txt offer.txt; mv Projects projects; rm projects/removed a:b; echo newer | tee offer.txt projects/plan"

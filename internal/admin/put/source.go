@@ -34,6 +34,7 @@ type source struct {
 type mount struct {
 	isNFS                   bool
 	hasUniqueInodes         bool
+	hasTrueHoles            bool
 	hidesLists, hidesXattrs bool // the server may have them all the same
 }
 

@@ -206,9 +206,12 @@ func (s *source) unchanged() error {
 	return nil
 }
 
-// nextData skips the hole at an offset. By NFS that is a call, so only sparse files are asked.
+// showsHoles reports whether to ask for a file's holes. By NFS that is a call, so only sparse files are asked.
+func (s *source) showsHoles() bool { return s.hasTrueHoles && s.Used < s.Size }
+
+// nextData skips the hole at an offset.
 func (s *source) nextData(offset uint64) uint64 {
-	if s.Used >= s.Size || offset >= s.Size {
+	if !s.showsHoles() || offset >= s.Size {
 		return offset
 	}
 	next, err := s.data.Seek(int64(offset), unix.SEEK_DATA)
@@ -223,7 +226,7 @@ func (s *source) dataSpace() (space uint64, err error) {
 	if !s.hasData() {
 		return 0, nil
 	}
-	if err := s.openData(); err != nil || s.Used >= s.Size {
+	if err := s.openData(); err != nil || !s.showsHoles() {
 		return wholePages(s.Size), err
 	}
 	for start := s.nextData(0); start < s.Size; {
