@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -203,7 +204,10 @@ func TestTheTimeoutEndsEveryCommandOnTime(t *testing.T) {
 	cliOK(t, "gateway", "add", "mover", "--squash", "none")
 	cliOK(t, "gateway", "add", "desk")
 	up.Stop()
-	kit.Must(t, os.Remove("started-up")) // or each command would refuse its copy of the directory at once
+	records, _ := filepath.Glob("replica-*/started-*")
+	for _, record := range append(records, "started-up") { // or each command would refuse its copy of the directory at once
+		kit.Must(t, os.Remove(record))
+	}
 	cluster, err := config.Load("cluster.toml")
 	kit.Must(t, err)
 	for _, r := range cluster.Replicas {

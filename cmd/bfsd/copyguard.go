@@ -25,6 +25,17 @@ func (c *command) refuseCopy() error {
 		if selected.Dir != "" {
 			return clusterdir.RefuseSharedHome(selected.Dir)
 		}
+	case replicaCmd:
+		if err := clusterdir.RefuseCopy(selected.Config); err != nil {
+			return err
+		}
+		return clusterdir.RefuseSharedHome(selected.dataDir())
+	case rescueBeginCmd:
+		for _, path := range selected.Copies {
+			if err := clusterdir.RefuseCopy(path); err != nil {
+				return err
+			}
+		}
 	case initCmd:
 		if selected.Replace != nil || selected.ReplaceClient != nil {
 			return clusterdir.RefuseCopy(filepath.Join(selected.Dir, "cluster.toml"))

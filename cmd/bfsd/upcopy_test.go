@@ -95,7 +95,7 @@ func TestNothingInAFreshCopyReachesTheOriginal(t *testing.T) {
 	}
 	for _, line := range []string{
 		"snapshot delete --all", "status", "doctor", "wait", "put --key k . /", "backup create -o b.tar", "mirror --dir m",
-		"gateway --key k", "replica --id 0", "deploy", "member list", "init --replace 0 --dir .",
+		"gateway --key k", "replica --id 0", "deploy", "member list", "init --replace 0 --dir .", "rescue begin --dir r cluster.toml",
 	} {
 		refuses(line, "is a copy of "+original)
 	}
@@ -106,4 +106,6 @@ func TestNothingInAFreshCopyReachesTheOriginal(t *testing.T) {
 	refuses("up --dir . --nfs "+s.Addr(s.NFSPort()), "cp -aL")
 	refuses("set-aside --dir replica-1", "cp -aL")
 	s.Run("backup", "create", "--config", file, "--stopped", "0", "-o", filepath.Join(top, "cold.tar"))
+	kit.Must(t, os.Rename(original, original+".renamed"))
+	refuses("replica --id 1", "cp -aL")
 }

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
+
+	"bfsd/internal/base/syscalls"
 )
 
 // locate returns a digest that differs between a mirror and its copy. A copy of the files has
@@ -23,17 +24,11 @@ func (m *Mirror) locate() (string, error) {
 	if err == nil { // it fails for a path through /proc into another mount namespace
 		path = resolved
 	}
-	birth, err := birthOf(path)
+	birth, _, err := syscalls.Birth(path)
 	if err != nil {
 		return "", fmt.Errorf("looking at %s: %w", path, err)
 	}
 	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", machine, path, birth))
 	return hex.EncodeToString(sum[:16]), nil
-}
-
-func inodeOf(path string) (uint64, error) {
-	var st syscall.Stat_t
-	err := syscall.Stat(path, &st)
-	return st.Ino, err
 }

@@ -16,22 +16,33 @@ import (
 	"bfsd/replica/config"
 )
 
-// Copy says that a directory of bfsd up is a copy of another one. The zero value stands for an original.
+// Copy says that a cluster's directory is a copy of another one. The zero value stands for an original.
 type Copy struct {
 	Of   string `json:"of,omitempty"` // the original's directory; "": unknown
 	Name string `json:"name"`         // tells it from the original and from other copies, also after it has moved
 }
 
 // FindCopy compares a directory with the record of its last start. It has been copied, and not moved,
-// if the same cluster is still at the recorded place. nfs is the address at which it is to serve now.
+// if the same cluster is still at the recorded place, or if it gets another port and its original
+// is found nearby. nfs is the address at which it is to serve now.
 func FindCopy(dir string, cluster *config.Cluster, nfs string) Copy {
-	s, ok := readStarted(filepath.Join(dir, upStarted))
-	fresh := Copy{Of: s.Place, Name: dir}
+	s, ok := lastStart(dir, cluster)
 	switch {
-	case ok && s.Place == "" && s.hadOtherPort(nfs): // releases before 0.11 record no place
+	case s.originalInPlace(dir, cluster):
+		return Copy{Of: s.Place, Name: dir}
+	case !ok || !s.hadOtherPort(nfs):
+		return s.Copy
+	case s.Place == "" && !s.isOfReplica(): // releases before 0.11 record no place
 		return Copy{Name: dir}
-	case fresh.Original(dir, cluster) != nil:
-		return fresh
+	case s.ranIn(dir):
+		return s.Copy
+	}
+	if originals := s.renamedOriginals(dir, cluster); originals != nil {
+		return Copy{Of: originals[0], Name: dir}
+	}
+	// It may only have moved, but if not, a link would cost the original its files.
+	if s.wasCarriedTo(dir) && firstLinked(dir) != "" {
+		return Copy{Name: dir}
 	}
 	return s.Copy
 }
@@ -56,7 +67,10 @@ func (s started) hadOtherPort(nfs string) bool {
 
 // Original returns the cluster.toml of the original, or nil if that is not in its place any more.
 func (c Copy) Original(dir string, cluster *config.Cluster) *config.Cluster {
-	if c.Of == "" || !OfUp(c.Of) || isSameFile(c.Of, dir) {
+	if c.Of == "" || isSameFile(c.Of, dir) {
+		return nil
+	}
+	if _, hasRun := lastStart(c.Of, cluster); !hasRun && !OfUp(c.Of) {
 		return nil
 	}
 	other, err := config.Load(filepath.Join(c.Of, "cluster.toml"))
@@ -78,9 +92,9 @@ func RecordedCopy(dir string) Copy {
 	return s.Copy
 }
 
-// RefuseCopy fails if a cluster.toml lies in a copy of a directory of bfsd up, and leads to the
-// original's replicas. Both have the same keys, so the replicas cannot tell. Code that uses the
-// addresses in that file must call it first. It leaves a bad file for the caller to report.
+// RefuseCopy fails if a cluster.toml lies in a copy of a directory in which a cluster has run, and
+// leads to the original's replicas. Both have the same keys, so the replicas cannot tell. Code that
+// uses the addresses in that file must call it first. It leaves a bad file for the caller to report.
 func RefuseCopy(configPath string) error {
 	// The file may be a link into a copy, or a copied link to a file elsewhere.
 	for _, dir := range slices.Compact([]string{resolve(filepath.Dir(configPath)), filepath.Dir(resolve(configPath))}) {
@@ -92,19 +106,25 @@ func RefuseCopy(configPath string) error {
 }
 
 func refuseCopyIn(dir, configPath string) error {
-	s, ok := readStarted(filepath.Join(dir, upStarted))
-	isOriginal := s.Copy == Copy{} && isSameFile(s.Place, dir)
-	if !ok || isOriginal {
+	if info, err := os.Stat(configPath); err == nil && !info.Mode().IsRegular() { // a pipe can be read only once
 		return nil
 	}
 	cluster, err := config.Load(configPath)
 	if err != nil {
 		return nil //nolint:nilerr // the caller reads the file, too, and explains what is wrong with it
 	}
+	s, ok := lastStart(dir, cluster)
+	isOriginal := s.Copy == Copy{} && isSameFile(s.Place, dir) && !s.wasCarriedTo(dir)
+	if !ok || isOriginal {
+		return nil
+	}
 	start := "bfsd up --dir " + terminal.Quote(dir) + " --nfs HOST:PORT"
-	if (Copy{Of: s.Place}).Original(dir, cluster) != nil {
-		return fmt.Errorf("%s is a copy of %s that has not run yet, so its cluster.toml still leads to the original. Start the copy first, at another port: %s. If you mean the original, use %s",
+	if s.originalInPlace(dir, cluster) {
+		return fmt.Errorf("%s is a copy of %s that has not run yet, so its cluster.toml still leads to the original. Start the copy first, at another port: %s. If you mean the original, use %s; if the copy is to replace it, rename that file",
 			dir, s.Place, start, filepath.Join(s.Place, "cluster.toml"))
+	}
+	if s.isOfReplica() && !s.wasCarriedTo(dir) { // the replicas have left their first stores behind
+		return nil
 	}
 	// The original may have moved, lie on another machine, or have got the ports of its stopped copy.
 	if addr := findImpostor(dir, cluster); addr != "" {

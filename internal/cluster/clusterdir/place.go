@@ -79,6 +79,9 @@ func (p Place) Record(flags []string) error {
 	if sameDir(p.Dir, filepath.Dir(p.KeyFile)) { // stays true when the directory moves
 		s.Dir = "."
 	}
+	if dir := filepath.Dir(p.Config); sameDir(p.Dir, Replica(dir, p.ID)) {
+		s = s.in(dir)
+	}
 	if p.Cluster.Durability != config.Memory {
 		s.Disk = mountPoint(p.store())
 	}

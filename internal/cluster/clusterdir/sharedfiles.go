@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"os"
@@ -17,28 +18,60 @@ import (
 // symbolic link to a store, and cp -al makes hard links. One shared store is enough to overwrite the
 // original, whose other replicas fetch the copy's checkpoints from it.
 func (c Copy) RefuseSharedFiles(dir string, cluster *config.Cluster) error {
-	original := c.Original(dir, cluster)
-	if original == nil && !c.IsNew(dir) {
+	s, hasRun := lastStart(dir, cluster)
+	path, original := c.findShared(dir, cluster)
+	if path == "" && hasRun && !s.ranIn(dir) && firstLinked(dir) != "" {
+		path, original = firstShared(dir, s.renamedOriginals(dir, cluster)...)
+	}
+	if path == "" {
 		return nil
 	}
-	theirs := map[fileID]bool{}
-	if original != nil {
-		for _, f := range memberFiles(c.Of) {
-			theirs[f.id] = true
+	replace := "run bfsd up --take-over --dir " + terminal.Quote(dir)
+	if s.isOfReplica() && original != "" {
+		replace = "rename " + filepath.Join(original, "cluster.toml")
+	}
+	return fmt.Errorf("%s is a copy, but a link makes %s a part of %s, which this would change. Make the copy with cp -aL, which copies what links lead to; or, if it is to replace the original, %s",
+		dir, path, cmp.Or(original, "the original"), replace)
+}
+
+func (c Copy) findShared(dir string, cluster *config.Cluster) (path, original string) {
+	switch {
+	case c.Original(dir, cluster) != nil:
+		return firstShared(dir, c.Of)
+	case c.IsNew(dir): // the original's place is unknown, so any link may lead there
+		return firstLinked(dir), ""
+	}
+	return "", ""
+}
+
+// firstShared returns a member's file in dir that another cluster's directory has too; "" if there is none.
+func firstShared(dir string, others ...string) (path, other string) {
+	owners := map[fileID]string{}
+	for _, other := range others {
+		for _, f := range memberFiles(other) {
+			owners[f.id] = other
 		}
 	}
 	for _, f := range memberFiles(dir) {
-		// An earlier release has not recorded the original's place, so any link may lead there.
-		mayBeTheirs := original == nil && (f.hasHardLinks || !isBelow(resolve(f.path), resolve(dir)))
-		if theirs[f.id] || mayBeTheirs {
-			return fmt.Errorf("%s is a copy, but a link makes %s a part of the original, which this would change. Make the copy with cp -aL, which copies what links lead to; or, if it is to replace the original, run bfsd up --take-over --dir %s",
-				dir, f.path, terminal.Quote(dir))
+		if other, isShared := owners[f.id]; isShared {
+			return f.path, other
 		}
 	}
-	return nil
+	return "", ""
 }
 
-// RefuseSharedHome is RefuseSharedFiles for the directory above a member's, if bfsd up has run there.
+// firstLinked returns a member's file that lies outside dir, or may also do so; "" if there is none.
+func firstLinked(dir string) (path string) {
+	top := resolve(dir)
+	for _, f := range memberFiles(dir) {
+		if f.hasHardLinks || !isBelow(resolve(f.path), top) {
+			return f.path
+		}
+	}
+	return ""
+}
+
+// RefuseSharedHome is RefuseSharedFiles for the directory above a member's, if a cluster has run there.
 func RefuseSharedHome(home string) error {
 	dir := filepath.Dir(absolute(home))
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))

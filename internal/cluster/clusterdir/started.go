@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth"
@@ -23,9 +24,12 @@ import (
 type started struct {
 	Flags []string `json:"flags,omitempty"` // each --NAME=VALUE; without those that name the paths below
 
+	// Not for a replica whose data lie outside the cluster's directory.
+	Place string `json:"place,omitempty"` // that directory, absolute and without symbolic links
+	Birth uint64 `json:"birth,omitempty"` // its syscalls.Birth
+
 	// Only for bfsd up.
-	Place string `json:"place,omitempty"` // the cluster's directory, absolute and without symbolic links
-	Copy  Copy   `json:"copy,omitzero"`
+	Copy Copy `json:"copy,omitzero"`
 
 	// Only for a replica.
 	Dir     string         `json:"dir,omitempty"`      // its data directory: absolute, or "." beside the key
@@ -33,7 +37,9 @@ type started struct {
 	KeyFile string         `json:"key_file,omitempty"` // the name of --key, beside this record
 	Key     auth.PublicKey `json:"key,omitzero"`       // what was in that file
 
-	owner uint32 // of the record's file
+	// Of the record's file.
+	owner   uint32
+	written time.Time
 }
 
 // startedMax bounds a record, in bytes.
@@ -57,7 +63,7 @@ func readStarted(path string) (s started, ok bool) {
 			return started{}, false
 		}
 	}
-	s.owner = info.Sys().(*syscall.Stat_t).Uid
+	s.owner, s.written = info.Sys().(*syscall.Stat_t).Uid, info.ModTime()
 	return s, true
 }
 
@@ -101,7 +107,8 @@ const upStarted = "started-up"
 // RecordUp notes the flags with which bfsd up runs the cluster in a directory, for UpCommand, and
 // what FindCopy has found.
 func RecordUp(dir string, flags []string, found Copy) error {
-	if err := (started{Flags: flags, Place: resolve(dir), Copy: found}).write(filepath.Join(dir, upStarted)); err != nil {
+	s := started{Flags: flags, Copy: found}.in(dir)
+	if err := s.write(filepath.Join(dir, upStarted)); err != nil {
 		return fmt.Errorf("recording how the cluster was started: %w", err)
 	}
 	return nil
