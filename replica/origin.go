@@ -11,6 +11,7 @@ import (
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
 	"bfsd/replica/internal/origin"
+	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 	"bfsd/replica/transport"
@@ -63,8 +64,37 @@ func firstState(c *config.Cluster) wire.Seq {
 // keepOrigin makes the node's keeper. It needs the worker.
 func (n *Node) keepOrigin(rec pbft.Recovered) {
 	n.origin = origin.NewKeeper(n.disk.origin, n.saveOrigin, n.log.With("replica", n.self))
+	guardChain(n.options, n.origin)
 	if n.disk.founding() && rec.Stable.Seq == firstState(n.cluster) && !rec.Lacking {
 		n.firstBatch = origin.SearchFirstBatch()
+	}
+}
+
+// guardChain keeps the links of another history out of the chain. A stored link is never given up, and
+// would be passed on.
+func guardChain(o Options, k *origin.Keeper) {
+	if o.Epochs != nil && o.Cluster.Durability != config.Memory {
+		o.Epochs.SetBeginning(k)
+	}
+}
+
+// GuardChain is for a process that asks for the chain, or hands it out, without a node. It reads the
+// origin from the store, and does nothing if there is no readable one. It needs Cluster, Epochs,
+// StoreDir, StoreFS and Log.
+func GuardChain(o Options, self wire.ReplicaID) {
+	if o.Cluster.Durability == config.Memory {
+		return
+	}
+	s, err := store.Open(store.Options{
+		Dir: o.StoreDir, FS: o.StoreFS, Durability: store.Durability(o.Cluster.Durability), Owner: StoreOwner(o.Cluster, self), Log: o.Log, ReadOnly: true,
+	})
+	if err != nil {
+		return
+	}
+	defer s.Close()
+	stored, _, err := readOrigin(s)
+	if err == nil {
+		guardChain(o, origin.NewKeeper(stored, nil, o.Log.With("replica", self)))
 	}
 }
 
@@ -103,7 +133,7 @@ func (n *Node) explainConflict(k *origin.Keeper) error {
 	return fmt.Errorf("%w: %w. The later history began on empty disks, so this store may hold the last copy of its files. "+
 		"Save them with bfsd backup create --stopped %d --dir %s --output FILE, or give the other replicas their disks back. "+
 		"To give this store up and join the others, run bfsd set-aside --dir %[4]s. See %s",
-		ErrBegunTwice, conflict, n.self, dir, origin.Manual)
+		ErrBegunTwice, conflict, n.self, dir, observe.BegunTwiceManual)
 }
 
 // checkStoredOrigin is store.Options.LeavesEpoch.
@@ -116,7 +146,9 @@ func (n *Node) checkStoredOrigin(s *store.Store) error {
 	if err != nil || n.disk.joins || meta.Root == n.cluster.Epoch.Start().Root {
 		return err
 	}
-	return n.awaitOrigin(n.options.Stop, origin.NewKeeper(stored, nil, n.log.With("replica", n.self)), n.cluster, n.options.Keys)
+	k := origin.NewKeeper(stored, nil, n.log.With("replica", n.self))
+	guardChain(n.options, k)
+	return n.awaitOrigin(n.options.Stop, k, n.cluster, n.options.Keys)
 }
 
 var (

@@ -15,7 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"bfsd/fsstate"
+	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
@@ -88,7 +90,13 @@ func (m *twice) expectKept(r *world.Replica) {
 	m.w.Must(err)
 	defer s.Close()
 	service := fsservice.New(fsstate.New(fsservice.FirstConfig(m.w.Cluster)), 0)
-	_, _, err = replica.ReadCheckpoint(m.w.Cluster, s, service)
+	cluster := m.w.Cluster
+	if s.Epoch() > 0 {
+		epochs, err := follow.Open(cluster, clusterdir.Chain(r.Dir, cluster))
+		m.w.Must(err)
+		cluster = epochs.Chain().Cluster()
+	}
+	_, _, err = replica.ReadCheckpoint(cluster, s, service)
 	m.w.Must(err)
 	m.w.Must(m.findIn(service.Snapshot()))
 }
@@ -135,11 +143,15 @@ func TestAReplicaThatMeetsAnotherBeginningStopsAndKeepsItsStore(t *testing.T) {
 		if log := m.w.Replicas[1].Log(); !strings.Contains(log, "another beginning of this cluster") {
 			m.w.T.Errorf("the others do not name the cause:\n%s", log)
 		}
+		if got := m.w.Replicas[1].Status().OtherBeginning; !slices.Equal(got, []uint32{3}) {
+			m.w.T.Errorf("the status names %v", got)
+		}
 
 		m.setAside(m.survivors[0])
 		m.w.Must(m.survivors[0].Start())
 		awaitVoting(m.w, 3)
 		m.second.verify()
+		m.w.Until("the others to forget it", func() bool { return m.w.Replicas[1].Status().OtherBeginning == nil })
 	})
 	beginTwice(t, "the others are behind", four, []int{0}, func(m *twice) {
 		m.age()
@@ -223,7 +235,42 @@ func TestALaterEpochOfAnotherBeginningCostsNoLog(t *testing.T) {
 		m.stopSurvivors()
 		m.beginAnew(1)
 		m.w.Change(m.w.Replicas...)
-		m.returnTwice() // first it learns the chain while it runs, and then it starts with it
+		stored := m.w.Replicas[0].Dir
+		chain, err := os.ReadFile(clusterdir.Chain(stored, m.w.Cluster))
+		m.w.Must(err)
+		m.w.Must(os.WriteFile(clusterdir.Chain(m.survivors[0].Dir, m.w.Cluster), chain, 0o600)) // as from a replica that claims nothing
+		m.returnTwice()
+	})
+}
+
+func TestAReplicaTakesNoLinkOfAnotherBeginning(t *testing.T) {
+	tier.Check(t)
+	refuses := func(m *twice) {
+		m.w.T.Helper()
+		m.returnTwice()
+		_, err := os.Stat(clusterdir.Chain(m.survivors[0].Dir, m.w.Cluster))
+		if !errors.Is(err, os.ErrNotExist) {
+			m.w.T.Errorf("it has stored a chain: %v", err)
+		}
+	}
+	beginTwice(t, "new keys", servers(config.Disk, 32), []int{3}, func(m *twice) {
+		m.age()
+		m.stopSurvivors()
+		m.beginAnew(1)
+		m.w.Change(m.w.Replicas...)
+		refuses(m)
+		for _, r := range m.victims {
+			if got := r.Status().OtherBeginning; !slices.Equal(got, []uint32{3}) {
+				m.w.T.Errorf("%s names %v", r.Name, got)
+			}
+		}
+	})
+	beginTwice(t, "replaced", servers(config.Disk, 32), []int{3}, func(m *twice) {
+		m.age()
+		m.stopSurvivors()
+		m.beginAnew(1)
+		m.w.Change(append(slices.Clone(m.victims), m.w.Newcomer(3))...)
+		refuses(m)
 	})
 }
 
@@ -245,19 +292,46 @@ func TestAnEarlierEpochOfAnotherBeginningChangesNothing(t *testing.T) {
 		})
 		second := &user{w: m.w, client: m.w.Client("later")}
 		second.write(40)
-		m.w.Must(m.survivors[0].Start())
-		for _, r := range m.victims { // they learn the chain, and have no key for its epoch
-			m.w.Until(r.Name+" to stop", func() bool { return !r.Running() })
-			if err := r.Wait(); err == nil || !strings.Contains(err.Error(), "has lost its key") {
-				m.w.T.Fatalf("%s has ended with %v", r.Name, err)
+		m.survivors[0].Launch()
+		m.expectStop()
+		for _, r := range m.victims { // with the chain they would have no keys
+			_, err := os.Stat(clusterdir.Chain(r.Dir, m.w.Cluster))
+			if !r.Running() || err == nil {
+				m.w.T.Errorf("%s has followed the chain", r.Name)
 			}
-			(&twice{mishap: mishap{user: second}}).expectKept(r)
 		}
-		state, ok := m.survivors[0].Node().State(m.w.Context())
-		if !ok {
-			m.w.T.Fatal("the survivor has no state")
+	})
+}
+
+// suspicious is a follow.Beginning with which every claim conflicts.
+type suspicious struct{}
+
+func (suspicious) Claim() []byte                   { return nil }
+func (suspicious) Conflicts([]byte, int, int) bool { return true }
+
+// A replica that starts as a retired one has no node, and hands out the chain.
+func TestARetiredReplicaNamesItsBeginning(t *testing.T) {
+	tier.Check(t)
+	beginTwice(t, "restarted", servers(config.Disk, 32), []int{3}, func(m *twice) {
+		m.begin()
+		retired := m.survivors[0]
+		m.w.Change(append(slices.Clone(m.victims), m.w.Newcomer(3))...)
+		retired.AwaitLog("this replica is retired")
+		m.w.Stop()
+		retired.Launch()
+		ask := func(b follow.Beginning) uint64 {
+			k, err := follow.Open(m.w.Cluster, "")
+			m.w.Must(err)
+			if b != nil {
+				k.SetBeginning(b)
+			}
+			_ = k.Refresh(m.w.Context(), m.w.Dial) // the epoch shows the outcome
+			return k.Chain().Epoch()
 		}
-		m.w.Must(m.findIn(state))
+		m.w.Until("its chain", func() bool { return ask(nil) == 1 })
+		if ask(suspicious{}) != 0 {
+			m.w.T.Error("its answer has no claim")
+		}
 	})
 }
 

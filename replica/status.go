@@ -98,6 +98,7 @@ func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 		s.Stable, s.StableRoot = uint64(stable.Seq), hex.EncodeToString(stable.Root[:])
 	}
 	s.Suspicions, s.Rejoin = e.observer.Suspicions(), e.observer.Rejoin()
+	s.OtherBeginning = e.origin.Others()
 	s.ViewReason = e.observer.ViewReason(s.View)
 	s.Disk, s.Keys, s.Rules = e.disk.diskUse(), e.keys.status(), e.driver.rules.status(e.net.peers)
 	for _, id := range e.driver.followers.counted().Followers {

@@ -54,6 +54,8 @@ type Status struct {
 	Linked     []uint32    `json:"linked"`     // IDs of linked replicas
 	Suspicions []Suspicion `json:"suspicions"` // against other replicas
 
+	OtherBeginning []uint32 `json:"other_beginning,omitempty"` // replicas that have last told it that their stores are of another history
+
 	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil from releases before 0.4, and during a start
 
 	Releases []ClientRelease `json:"releases,omitempty"` // of its clients; nil from releases before 0.6
@@ -67,6 +69,9 @@ type Status struct {
 	DoubtUntil uint64   `json:"doubt_until,omitempty"` // stable checkpoint that ends the doubt; 0: not known yet
 	Damage     []string `json:"damage,omitempty"`      // found in its store at the start
 }
+
+// BegunTwiceManual is the page that says what to do about Status.OtherBeginning.
+const BegunTwiceManual = "docs/recovery.md#the-cluster-has-begun-twice"
 
 // NoGenesis begins the entry of Status.Damage for a store that was made without the genesis file.
 // Stores keep the text, so it must not change.

@@ -29,7 +29,7 @@ func (s Report) epochFaults(cluster *config.Cluster) (found []Finding) {
 	}
 	for i := range s.Replicas {
 		r, about := &s.Replicas[i], fmt.Sprintf("replica %d", i)
-		if r.Outside != "" {
+		if r.Outside != "" && !s.begunTwice(i) {
 			severity, advice := s.outsideAdvice(r, cluster)
 			found = append(found, Finding{Severity: severity, About: about, What: "it " + s.Verdict.Replicas[i].Why, Advice: advice})
 		}

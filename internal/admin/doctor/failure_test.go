@@ -81,6 +81,21 @@ func TestTwoStoppedReplicasAreBlamedAlone(t *testing.T) {
 	p.status("1 of 4 replicas up, 2 more needed; view unknown")
 }
 
+func TestAReplicaOfAnotherBeginningIsNotToBeReplaced(t *testing.T) {
+	p := newPatient(t)
+	p.keepLinks(3)
+	p.peers[3].Close()
+	p.pages[3].Close()
+	for id := range 2 {
+		p.statuses[id].OtherBeginning = []uint32{3}
+	}
+	p.status(observe.BegunTwiceManual)
+	p.expectWrong(observe.BegunTwiceManual, "replica 3")
+	if text := p.text(); strings.Contains(text, "replace") || strings.Contains(text, "Start it") {
+		t.Errorf("the advice may cost the last copy:\n%s", text)
+	}
+}
+
 func TestAFrozenProcessIsNoClosedPort(t *testing.T) {
 	tier.Timed(t) // the other replicas must answer within a real second
 	p := newPatient(t)

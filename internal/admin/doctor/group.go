@@ -26,13 +26,13 @@ func (x *examination) group(ctx context.Context) Report {
 }
 
 func (x *examination) judge(all Report) {
-	x.findings = append(x.findings, all.epochFaults(x.cluster)...)
+	x.findings = slices.Concat(x.findings, all.otherBeginnings(), all.epochFaults(x.cluster))
 	if all.Stale(x.cluster.F()) {
 		return
 	}
 	answering := len(all.where(func(r *Replica) bool { return r.peerErr == nil || r.Up }))
 	for i := range all.Replicas {
-		if !x.excused(&all, i) {
+		if !x.excused(&all, i) && !all.begunTwice(i) {
 			x.reach(&all, i, startAll(x.Config, answering))
 		}
 	}
@@ -116,6 +116,9 @@ func (s Report) missingAdvice(cluster *config.Cluster) string {
 	needsHelp := func(r verdict.Replica) bool { return !r.Is(verdict.Good, verdict.ChangingView) }
 	if v := s.Verdict; v.Working < len(v.Replicas) && !slices.ContainsFunc(v.Replicas, needsHelp) {
 		return "Stop no replica until bfsd wait succeeds. One that waits for a view, as after a crash, votes again by itself."
+	}
+	if len(s.otherBeginnings()) > 0 {
+		return begunTwiceAdvice
 	}
 	advice := "Bring the missing ones back before another fails."
 	if i := slices.IndexFunc(s.Replicas, func(r Replica) bool { return r.Error != "" && r.failure != unresolved && r.peerErr != nil }); i >= 0 && s.Change == nil {

@@ -162,7 +162,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "\nopen door at %s: %s\n  "+closeAdvice+"\n", numbered(open), verdict.OpenDoor, terminal.Quote(path))
 	}
 	wrong, _ := s.clocks(cluster.F(), cluster.Tunables.ClockSkew())
-	for _, found := range slices.Concat(s.epochFaults(cluster), s.gatewayFaults(cluster), s.trustedReplicas(), s.lookupFaults(), wrong) {
+	for _, found := range slices.Concat(s.otherBeginnings(), s.epochFaults(cluster), s.gatewayFaults(cluster), s.trustedReplicas(), s.lookupFaults(), wrong) {
 		fmt.Fprintf(w, "\n%v\n", found)
 	}
 	for _, said := range s.suspicions() {

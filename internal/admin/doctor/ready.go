@@ -18,7 +18,7 @@ func Judge(epoch uint64, answers []Replica) verdict.Verdict {
 	}
 	v := verdict.Judge(epoch, statuses)
 	for i := range answers {
-		if statuses[i] == nil {
+		if v.Replicas[i].Is(verdict.Down) {
 			v.Replicas[i] = answers[i].explain(v.Replicas[i])
 		}
 	}

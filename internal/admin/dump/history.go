@@ -5,9 +5,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
@@ -63,6 +65,46 @@ func (h history) at(seq wire.Seq) (*config.Cluster, error) {
 			return c, err
 		}
 	}
+}
+
+// ofStore returns the history of a store with a checkpoint in an epoch. The store may be of another
+// beginning of the cluster than the file. Its replica then has none of the links, so they come from
+// the chain at path.
+func (h history) ofStore(number uint64, at wire.CheckpointRef, path string) (_ history, err error) {
+	if number < h.Missing() {
+		beside, _ := follow.Open(h.file, path, follow.BestEffort(), follow.Log(slog.New(slog.DiscardHandler))) // which never fails
+		h, err = h.with(beside.Chain().Links(), (*epoch.Chain).Extend)
+		if err != nil {
+			return h, err
+		}
+	}
+	end := h.link(number + 1)
+	if end == nil || at.Seq < end.Seq || at == end.Begins().Start() {
+		return h, nil
+	}
+	return h.until(number) // the store has gone past the link, which would disown its signatures
+}
+
+// until returns the history as it was in an ended epoch. If the file is later, its addresses stand
+// in for those of that time.
+func (h history) until(number uint64) (history, error) {
+	file := h.file
+	if number < file.Epoch.Number {
+		then, err := h.in(number)
+		if err != nil {
+			return h, err
+		}
+		if then.N() > file.N() || (number > 0 && h.link(number) == nil) {
+			return h, fmt.Errorf("the store is of another beginning of the cluster than cluster.toml: give --config a cluster.toml of epoch %d", number)
+		}
+		for i, r := range then.Replicas {
+			then.Replicas[i] = file.Replicas[i]
+			then.Replicas[i].Key, then.Replicas[i].KeyNumber = r.Key, 0
+		}
+		file = then
+	}
+	links := slices.DeleteFunc(slices.Clone(h.Links()), func(l *epoch.Link) bool { return l.Order.Epoch > number })
+	return history{epoch.Begin(file), file}.with(links, (*epoch.Chain).Restore)
 }
 
 // had reports whether some epoch had a replica.

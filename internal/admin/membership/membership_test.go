@@ -95,12 +95,20 @@ func TestWhatForbidsAnOrder(t *testing.T) {
 			}
 		}
 	}
+	begunTwice := func(despite ...uint32) func(*survey) {
+		return func(s *survey) {
+			s.answers[0].OtherBeginning, s.answers[1].OtherBeginning = []uint32{3}, []uint32{3}
+			s.answers[3].Error, s.next[3].New, s.despite = "connection refused", true, despite
+		}
+	}
 	for name, test := range map[string]struct {
 		spoil func(*survey)
 		want  string
 	}{
 		"a silent replica":     {func(s *survey) { s.answers[1].Error = "timeout" }, "--despite 1"},
 		"one that leaves":      {func(s *survey) { s.answers[1].Error, s.next[1].New = "timeout", true }, ""},
+		"the last good disk":   {begunTwice(), "last copy of the files"},
+		"one that is given up": {begunTwice(3), ""},
 		"one in doubt":         {func(s *survey) { s.answers[1].InDoubt = true }, "--despite 1"},
 		"one in an old epoch":  {func(s *survey) { s.answers[1].Epoch = nil }, "--despite 1"},
 		"one without an offer": {func(s *survey) { s.offers[1], s.answers[1].Epoch.NoOffer = nil, "disk full" }, "disk full"},

@@ -53,7 +53,7 @@ func (r *run) warnOfKey(id int, peer string, a *doctor.Replica, followed bool) {
 	const text = "An old key of replica %d at %s is not erased: %s."
 	switch {
 	case !followed:
-		r.sayf(text, id, peer, "that machine has not confirmed the change. If it stays down, wipe its disk")
+		r.sayf(text, id, peer, "that machine has not confirmed the change. If it stays down, and no files are missing, wipe its disk")
 	case len(a.Epoch.OldKeys) > 0:
 		r.sayf(text, id, peer, "it says that it could not erase "+strings.Join(a.Epoch.OldKeys, ", "))
 	}

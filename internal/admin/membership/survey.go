@@ -34,7 +34,11 @@ func unfit(answers []doctor.Replica, id int, in *config.Cluster) string {
 
 // faults says what, apart from the newcomers, forbids the order.
 func (s *survey) faults() []string {
-	var all, faults []string
+	faults := s.otherBeginnings()
+	if len(faults) > 0 {
+		return faults
+	}
+	var all []string
 	for i := range s.next {
 		if s.next[i].New {
 			continue
@@ -50,6 +54,17 @@ func (s *survey) faults() []string {
 		faults = slices.Insert(all, 0, fmt.Sprintf("only %d of the new group's %d replicas are ready, and it needs %d", working, len(s.next), quorum))
 	}
 	return append(faults, s.gatewaysLeftBehind()...)
+}
+
+// otherBeginnings also names a replica that leaves. A change erases keys that the first history needs.
+func (s *survey) otherBeginnings() (faults []string) {
+	for id, v := range doctor.Judge(s.now.Epoch.Number, s.answers).Replicas {
+		if v.Is(verdict.OtherBeginning) && !s.excused(id) {
+			faults = append(faults, fmt.Sprintf("replica %d %s, so its disk may hold the last copy of the files (read %s; if no files are missing, add --despite %[1]d)",
+				id, v.Why, observe.BegunTwiceManual))
+		}
+	}
+	return faults
 }
 
 // noOffer also waits for the plan in the replica's status, which only then judges the gateways.
@@ -164,7 +179,7 @@ func (s *survey) notVoting() (pending, accused []string) {
 	all := doctor.Judge(s.now.Epoch.Number, s.answers)
 	for _, id := range s.next.newcomers() {
 		a, v := &s.answers[id], all.Replicas[id]
-		if v.Is(verdict.Differs, verdict.Suspected, verdict.Contradicted) {
+		if v.Is(verdict.Differs, verdict.Suspected, verdict.Contradicted, verdict.OtherBeginning) {
 			accused = append(accused, fmt.Sprintf("replica %d %s", id, v.Why))
 			v = verdict.Own(&a.Status, s.now.Epoch.Number, s.now.F())
 		}

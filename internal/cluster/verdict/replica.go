@@ -30,6 +30,8 @@ const (
 	Starved      State = "starved" // it lags, and receives less than users write
 	Muted        State = "muted"
 	ChangingView State = "changing view"
+
+	OtherBeginning State = "other beginning" // it has told more than f replicas that its store is of another history
 )
 
 // Replica is the verdict on one replica.

@@ -32,7 +32,10 @@ func Judge(epoch uint64, statuses []*observe.Status) Verdict {
 	v := Verdict{Replicas: make([]Replica, len(statuses))}
 	for id, s := range statuses {
 		v.Replicas[id] = Own(s, epoch, g.f)
-		if !v.Replicas[id].Is(Down, Outside, Starting) {
+		if toldOfOtherBeginning(statuses, id) > g.f {
+			v.Replicas[id] = because(OtherBeginning, "has told the others that its store is of another beginning of this cluster")
+		}
+		if !v.Replicas[id].Is(Down, Outside, Starting, OtherBeginning) {
 			g.members[id] = s
 		}
 	}

@@ -84,6 +84,8 @@ func TestHowManyOfFourMayFail(t *testing.T) {
 		"a repaired state":     {suspect("diverging_checkpoint", time.Hour, 768), 1, ""},
 		"a refusal":            {suspect("refused_message", time.Second, 0), 0, "suspected by 2"},
 		"an old refusal":       {suspect("refused_message", time.Minute, 0), 1, ""},
+		"another beginning":    {twoSay(func(s *observe.Status) { s.OtherBeginning = []uint32{3} }), 0, "replica 3 has told the others that its store is of another beginning"},
+		"a slanderous replica": {func(s statuses) { s[3].OtherBeginning = []uint32{0, 0, 1, 2, 99} }, 1, ""},
 		"a slow primary":       {suspect("slow_primary", 0, 0), 1, ""},
 		"a lie to a gateway":   {relay(observe.Gateway{ID: 100, Liars: 0b1000}), 0, "replica 3 has given wrong replies"},
 		"a slanderous gateway": {relay(observe.Gateway{ID: 100, Liars: 0b1100}), 1, ""},

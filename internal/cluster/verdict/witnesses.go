@@ -54,6 +54,11 @@ func (g group) others(id int, says func(*observe.Status) bool) (n int) {
 	return n
 }
 
+// toldOfOtherBeginning counts replicas of any epoch, because each history has its own epochs.
+func toldOfOtherBeginning(statuses []*observe.Status, id int) int {
+	return group{members: statuses}.others(id, func(s *observe.Status) bool { return slices.Contains(s.OtherBeginning, uint32(id)) })
+}
+
 // reached returns the highest number that f+1 members have reached.
 func (g group) reached(number func(*observe.Status) uint64) uint64 {
 	all := make([]uint64, len(g.members))

@@ -134,7 +134,8 @@ func one(i int, epoch uint64, a *answer, state verdict.State) Replica {
 	r.Up, r.Status = true, a.report.Status
 	s := &r.Status
 	s.ID, s.Root, s.StableRoot, s.Durability, s.Version = uint32(i), clip(s.Root), clip(s.StableRoot), clip(s.Durability), clip(s.Version)
-	s.Epoch = nil // the findings have what f+1 replicas say of it
+	s.Epoch = nil          // the findings have what f+1 replicas say of it
+	s.OtherBeginning = nil // and so has the verdict of this
 	s.Damage, s.Suspicions, s.Linked = atMost(s.Damage, 8), atMost(s.Suspicions, 64), atMost(s.Linked, 16)
 	for k := range s.Damage {
 		s.Damage[k] = clip(s.Damage[k])
@@ -188,6 +189,8 @@ var spelledOut = map[verdict.State]string{
 	verdict.Differs:      "in another state than the others",
 	verdict.Suspected:    "suspected by several others",
 	verdict.Contradicted: "accused of wrong replies by a gateway",
+
+	verdict.OtherBeginning: "of another beginning of this cluster (keep its disk, and read " + observe.BegunTwiceManual + ")",
 }
 
 // summarise puts the verdict into words.

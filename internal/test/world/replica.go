@@ -63,6 +63,9 @@ type simulation struct {
 
 func (s simulation) Adjust(o *replica.Options) {
 	o.StoreDir, o.StoreFS, o.PageMemory = StoreDir, s.p.disk, s.r.PageMemory
+	if o.Service == nil { // for replica.GuardChain, which only needs the store
+		return
+	}
 	o.Genesis = filepath.Join(s.r.w.Dir, "genesis")
 	o.Fatal = func(reason string) { s.r.fatal(s.p, reason) }
 	if edit := s.r.w.Options.Node; edit != nil {

@@ -27,7 +27,6 @@ type Gate struct {
 	// Guarded by keeper.mu.
 	claims []Origin // the latest of each replica
 	heard  uint64   // the replicas that have made one, or whose release makes none
-	warned uint64
 	met    chan struct{}
 }
 
@@ -100,6 +99,7 @@ func (g *Gate) hear(id uint32, claim Origin) {
 	peer := uint64(1) << id
 	g.claims[id] = claim
 	g.heard |= peer
+	k.note(int(id), claim)
 	// A peer of this history will soon learn the origin from f+1 others. One that does not may be
 	// beginning another history, and its first votes would replace those in this replica's log.
 	if !claim.Known() && k.own.Certainty == Shared && g.tells(replica(id)) {
@@ -128,7 +128,7 @@ func (g *Gate) judge() {
 		return
 	}
 	for _, id := range conflicting {
-		g.warn(id)
+		k.note(int(id), g.claims[id])
 	}
 	select {
 	case <-g.met:
@@ -153,18 +153,5 @@ func (g *Gate) split() (agreeing []Origin, conflicting []wire.ReplicaID) {
 	}
 	return agreeing, conflicting
 }
-
-// warn logs a replica once, because a faulty one may change its claim at any rate.
-func (g *Gate) warn(id wire.ReplicaID) {
-	if g.warned&(1<<id) != 0 {
-		return
-	}
-	g.warned |= 1 << id
-	g.keeper.log.Error("a replica says that its store is of another beginning of this cluster, and is ignored; if files are missing, that store may hold their last copy",
-		"about", id, "its_history_began", g.claims[id].String(), "this_one_began", g.keeper.own.String(), "see", Manual)
-}
-
-// Manual is the page that says what to do about two beginnings.
-const Manual = "docs/recovery.md#the-cluster-has-begun-twice"
 
 func replica(id uint32) wire.Principal { return wire.Principal{Role: wire.RoleReplica, ID: id} }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/bits"
 	"sync"
 
+	"bfsd/replica/observe"
 	"bfsd/replica/wire"
 )
 
@@ -21,6 +23,12 @@ type Keeper struct {
 	own    Origin
 	stored Origin // the only one that peers are told, because Shared relies on their disks
 	gate   *Gate  // the newest; nil: none yet
+
+	// Sets of replicas.
+	others uint64 // their latest claims conflict with own
+	warned uint64
+
+	dissents map[int]dissent // by replica
 }
 
 // Save stores an origin in the background, after those of earlier calls, and then calls done.
@@ -28,7 +36,7 @@ type Save func(o Origin, done func())
 
 // NewKeeper begins with a stored origin. Without save it learns nothing.
 func NewKeeper(stored Origin, save Save, log *slog.Logger) *Keeper {
-	k := &Keeper{log: log, save: save, own: stored, stored: stored}
+	k := &Keeper{log: log, save: save, own: stored, stored: stored, dissents: map[int]dissent{}}
 	k.ctx, k.stop = context.WithCancelCause(context.Background())
 	return k
 }
@@ -61,6 +69,33 @@ func (k *Keeper) Known() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.own.Known()
+}
+
+// Others lists the replicas whose latest claim was of another history, even if they have stopped since.
+func (k *Keeper) Others() (ids []uint32) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for set := k.others; set != 0; set &= set - 1 {
+		ids = append(ids, uint32(bits.TrailingZeros64(set)))
+	}
+	return ids
+}
+
+// note records a replica's latest claim. It logs a replica once, because a faulty one may change its
+// claim at any rate. It needs mu.
+func (k *Keeper) note(id int, claim Origin) {
+	peer := uint64(1) << id
+	if !claim.conflicts(k.own) {
+		k.others &^= peer
+		return
+	}
+	k.others |= peer
+	if k.warned&peer != 0 {
+		return
+	}
+	k.warned |= peer
+	k.log.Error("a replica says that its store is of another beginning of this cluster, and is ignored; if files are missing, that store may hold their last copy",
+		"about", id, "its_history_began", claim.String(), "this_one_began", k.own.String(), "see", observe.BegunTwiceManual)
 }
 
 // Began tells the agreed time of the history's first batch with a request, which has committed.

@@ -19,8 +19,8 @@ import (
 )
 
 // A connection carries one question and its answer. The answer has one link a line, and ends with
-// an empty line. Each link must extend the chain of the one who asks, so a liar can send no more
-// than the true chain and one line.
+// an empty line, and a replica's claim (beginning.go). Each link must extend the chain of the one
+// who asks, so a liar can send no more than the true chain and two lines.
 
 // question says which links a member has. It travels in big-endian order.
 type question struct {
@@ -59,12 +59,11 @@ func (k *Keeper) Answer(conn net.Conn) {
 		return
 	}
 	_ = conn.SetDeadline(time.Now().Add(answerTimeout))
+	var answer []byte
 	for _, l := range q.lacks(k.Chain()) {
-		if _, err := conn.Write(append(l.Encode(), '\n')); err != nil {
-			return
-		}
+		answer = append(append(answer, l.Encode()...), '\n')
 	}
-	fmt.Fprintln(conn)
+	_, _ = conn.Write(slices.Concat(answer, []byte("\n"), k.claim())) // the other side asks again
 }
 
 // Serve hands out the chain on the peer port of a retired replica or a newcomer. When ctx ends, it
@@ -77,7 +76,10 @@ const untrustedAdvice = "if bfsd member list on an operator's machine shows a la
 
 // ask adopts what the replica at an address can add to the chain, even if its answer then fails.
 func (k *Keeper) ask(ctx context.Context, dial transport.Dial, addr string) error {
-	links, err := k.fetch(ctx, dial, addr)
+	links, claim, err := k.fetch(ctx, dial, addr)
+	if k.conflicts(addr, claim) {
+		return fmt.Errorf("%s: %w", addr, errOtherBeginning)
+	}
 	if err = cmp.Or(k.adopt(links), err); err == nil {
 		return nil
 	}
@@ -87,7 +89,7 @@ func (k *Keeper) ask(ctx context.Context, dial transport.Dial, addr string) erro
 	return fmt.Errorf("%s: %w", addr, err)
 }
 
-func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([]*epoch.Link, error) {
+func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) (links []*epoch.Link, claim []byte, err error) {
 	if dial == nil {
 		resolve.Await(ctx, addr)
 	}
@@ -95,7 +97,7 @@ func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([
 	defer cancel()
 	conn, err := transport.DialChain(dialing, dial, addr)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
@@ -103,9 +105,14 @@ func (k *Keeper) fetch(ctx context.Context, dial transport.Dial, addr string) ([
 	step()
 	chain := k.Chain()
 	if err := binary.Write(conn, binary.BigEndian, question{k.file.ID, chain.Epoch(), chain.Missing()}); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return readAnswer(conn, chain, step)
+	lines := answerLines(conn)
+	links, err = readAnswer(lines, chain, step)
+	if err == nil && k.beginning.Load() != nil && lines.Scan() {
+		claim = lines.Bytes()
+	}
+	return links, claim, err
 }
 
 // untrustedError is an epoch.ErrUntrusted with its link.
@@ -116,10 +123,14 @@ type untrustedError struct {
 
 func (e *untrustedError) Unwrap() error { return e.error }
 
-// readAnswer returns the links that extend a chain, also with an error. It calls step after each.
-func readAnswer(r io.Reader, chain *epoch.Chain, step func()) (links []*epoch.Link, err error) {
+func answerLines(r io.Reader) *bufio.Scanner {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, epoch.EncodedMax+1)
+	return lines
+}
+
+// readAnswer returns the links that extend a chain, also with an error. It calls step after each.
+func readAnswer(lines *bufio.Scanner, chain *epoch.Chain, step func()) (links []*epoch.Link, err error) {
 	for lines.Scan() {
 		if len(lines.Bytes()) == 0 {
 			return links, nil

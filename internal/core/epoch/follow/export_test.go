@@ -2,7 +2,8 @@ package follow
 
 // For the fuzzers.
 var (
-	ReadAnswer = readAnswer
-	Parse      = parse
-	Extend     = stored.extend
+	ReadAnswer  = readAnswer
+	AnswerLines = answerLines
+	Parse       = parse
+	Extend      = stored.extend
 )

@@ -22,7 +22,7 @@ func FuzzLines(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		text, file := expand.Replace(text), h.In(1)
-		answered, _ := follow.ReadAnswer(strings.NewReader(text), epoch.Begin(file), func() {})
+		answered, _ := follow.ReadAnswer(follow.AnswerLines(strings.NewReader(text)), epoch.Begin(file), func() {})
 		stored, _ := follow.Parse([]byte(text), file.ID)
 		chain, _ := follow.Extend(stored, epoch.Begin(file))
 		for _, l := range append(answered, chain.Links()...) {

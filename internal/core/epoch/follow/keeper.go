@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
@@ -27,6 +28,7 @@ type Keeper struct {
 
 	extending chan struct{} // holds a token while somebody stores links
 	warned    sync.Map      // the messages of this epoch
+	beginning atomic.Pointer[Beginning]
 
 	mu    sync.Mutex
 	chain *epoch.Chain
