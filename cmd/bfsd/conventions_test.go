@@ -54,7 +54,7 @@ var conventions = map[string]convention{
 	"snapshot list":      {printsData, ""},
 	"snapshot create":    {0, "second"},
 	"snapshot diff":      {printsData, "first"},
-	"snapshot restore":   {0, "first /home"},
+	"snapshot restore":   {irreversible, "first /home"},
 	"snapshot keep":      {0, "first"},
 	"snapshot delete":    {irreversible, "first"},
 	"snapshot schedule":  {printsData | irreversible, "--every 1h --hourly 7"},

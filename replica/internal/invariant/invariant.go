@@ -41,6 +41,7 @@ const (
 	Cookies
 	Watched
 	Rejoining
+	OneOrigin // the tests of replica check it, because the simulator has no links
 )
 
 // Broken describes a violation.

@@ -16,8 +16,8 @@ func TestTheProtocolListsEachInvariant(t *testing.T) {
 	}
 	_, section, _ := strings.Cut(string(text), "\n## Invariants\n")
 	rows := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllStringSubmatch(section, -1)
-	if len(rows) != int(Rejoining) {
-		t.Errorf("PROTOCOL.md lists %d invariants, this package %d", len(rows), Rejoining)
+	if len(rows) != int(OneOrigin) {
+		t.Errorf("PROTOCOL.md lists %d invariants, this package %d", len(rows), OneOrigin)
 	}
 	for i, row := range rows {
 		if row[1] != strconv.Itoa(i+1) {
