@@ -98,8 +98,9 @@ func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
 	tier.Check(t)
 	bfsd := newSampleCluster(t)
 	// These ask only in situations that their own tests make.
-	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade")
+	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade", "snapshot restore")
 	before := settings(t)
+	typeOnTerminal(t, ".", bfsd+" snapshot restore first /", "n\n", exit.Usage, "All files of all users") // only this path asks
 	for _, name := range asking {
 		typeOnTerminal(t, ".", bfsd+" "+terminal.QuoteAll(lineOf(name)...), "n\n", exit.Usage, "Go on? [y/N]")
 		if after := settings(t); after != before {
