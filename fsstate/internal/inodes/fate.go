@@ -162,7 +162,7 @@ func (v View) holderAt(hi, slot uint64) uint64 {
 // tellEarlierHolders makes an inode the heir of those that snapshots have at a name, the newest
 // first. If it has had the name since the newest snapshot, only snapshots that lack it can have others.
 func (t *Table) tellEarlierHolders(at Place, heir trace, settled bool) {
-	last := uint64(noLayer)
+	last := noLayer
 	if settled {
 		last = t.State.Snapshots.lastLayerWithout(heir.Ino)
 	}
