@@ -34,14 +34,17 @@ func lastStart(dir string, cluster *config.Cluster) (s started, ok bool) {
 // in adds to a record which cluster's directory it is written in.
 func (s started) in(dir string) started {
 	s.Place = resolve(dir)
-	s.Birth, _, _ = syscalls.Birth(dir) // 0 stands for unknown
+	s.Birth, s.BirthIsTime, _ = syscalls.Birth(dir) // 0 stands for unknown
 	return s
 }
 
 func (s started) isOfReplica() bool { return s.KeyFile != "" }
 
 // ranIn reports whether the record is known to have been written in this very directory, under any name.
-func (s started) ranIn(dir string) bool { return s.Birth != 0 && !s.wasCarriedTo(dir) }
+func (s started) ranIn(dir string) bool {
+	_, isTime, _ := syscalls.Birth(dir)
+	return s.Birth != 0 && isTime == s.BirthIsTime && !s.wasCarriedTo(dir)
+}
 
 // wasCarriedTo reports whether the record is known to have been written in another directory. Then
 // dir is a copy, or was restored, or has moved to another file system.
@@ -50,7 +53,8 @@ func (s started) wasCarriedTo(dir string) bool {
 	if s.Birth == 0 { // releases before 0.12
 		return isTime && !s.written.IsZero() && birth > uint64(s.written.UnixNano())
 	}
-	return err == nil && birth != s.Birth
+	// Another machine may see this very directory through a mount that has no birth times.
+	return err == nil && isTime == s.BirthIsTime && birth != s.Birth
 }
 
 // originalInPlace reports whether dir is a copy of the directory at the recorded place. It is the

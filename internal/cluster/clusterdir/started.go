@@ -28,6 +28,8 @@ type started struct {
 	Place string `json:"place,omitempty"` // that directory, absolute and without symbolic links
 	Birth uint64 `json:"birth,omitempty"` // its syscalls.Birth
 
+	BirthIsTime bool `json:"birth_is_time,omitempty"` // otherwise Birth is an inode number
+
 	// Only for bfsd up.
 	Copy Copy `json:"copy,omitzero"`
 
