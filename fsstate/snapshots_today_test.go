@@ -15,9 +15,11 @@ const teamFiles = "mkdir /d; mkdir /d/e; write /d/e/f; mkdir /open; mkdir /priva
 func TestASnapshotNeedsTodaysPermissionToo(t *testing.T) {
 	for story, readers := range map[string]string{
 		"": "both",
-		"save /d/e/f; raise 11; vim /d/e/f; vim /d/e/f":                                                         "both",
-		"save /d/e/f; raise 11; mv /d/e/f /private/f":                                                           "",
+		"save /d/e/f; raise 11; vim /d/e/f; vim /d/e/f": "both",
+		"save /d/e/f; raise 11; mv /d/e/f /private/f":   "",
+
 		"write /d/e/g; write /d/e/h; snapshot t; rm /d/e/g; rm /d/e/h; save /d/e/f; raise 11; chmod 600 /d/e/f": "",
+
 		"chmod 600 /d/e/f":                    "",
 		"chmod 640 /d/e/f":                    "carol",
 		"deny 1001 /d/e/f":                    "carol",
@@ -126,10 +128,14 @@ func TestFilesThatWentBeforeTheUpgradeNeedTodaysPermissionToo(t *testing.T) {
 		"save /d/e/f; raise 11":                             "both",
 		"save /d/e/f; raise 11; chmod 600 /d/e/f":           "",
 		"chmod 600 /d/e/f; snapshot t; rm /d/e/f; raise 11": "",
-		"rm /d/e/f; rmdir /d/e; mkdir /d/e; write /d/e/f; chmod 640 /d/e/f; raise 11":                           "carol",
-		"save /d/e/f; raise 11; vim /d/e/f; vim /d/e/f":                                                         "both",
-		"save /d/e/f; raise 11; mv /d/e/f /private/f":                                                           "",
+
+		"rm /d/e/f; rmdir /d/e; mkdir /d/e; write /d/e/f; chmod 640 /d/e/f; raise 11": "carol",
+
+		"save /d/e/f; raise 11; vim /d/e/f; vim /d/e/f": "both",
+		"save /d/e/f; raise 11; mv /d/e/f /private/f":   "",
+
 		"write /d/e/g; write /d/e/h; snapshot t; rm /d/e/g; rm /d/e/h; save /d/e/f; raise 11; chmod 600 /d/e/f": "",
+
 		"chmod 600 /d/e/f": "both", // replicas of the last release answer, too
 	} {
 		t.Run(story, func(t *testing.T) { wantReaders(t, Config{Rules: fsop.RulesToday - 1}, story, readers) })
