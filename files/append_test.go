@@ -38,7 +38,7 @@ func TestAnInterruptedAppendDamagesNoLaterVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, nil, func(t *testing.T, w *world.World) {
-				cluster := open(w, options(w, "one"))
+				cluster := withoutGrace(open(w, options(w, "one")))
 				patient := cluster.Billy(w.Context(), User{})
 				w.Must(util.WriteFile(patient, "journal", []byte("old\n"), 0o666))
 				ctx, cancel := context.WithCancel(w.Context())

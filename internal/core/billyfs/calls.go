@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/go-git/go-billy/v5"
+
 	"bfsd/internal/core/fsop"
 )
 
@@ -65,9 +67,9 @@ type invalidError struct{}
 func (invalidError) Error() string   { return fs.ErrInvalid.Error() }
 func (invalidError) Unwrap() []error { return []error{syscall.EINVAL, fs.ErrInvalid} }
 
-// pathError passes io.EOF on as it is, because readers compare with it.
+// pathError passes io.EOF and billy.ErrCrossedBoundary on as they are, because programs compare with them.
 func pathError(op, name string, err error) error {
-	if err == nil || errors.Is(err, io.EOF) {
+	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, billy.ErrCrossedBoundary) {
 		return err
 	}
 	return &fs.PathError{Op: op, Path: name, Err: err}

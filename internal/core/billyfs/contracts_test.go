@@ -17,8 +17,8 @@ import (
 func TestTheBoundaryOfAMissingChrootCounts(t *testing.T) {
 	f := empty(t)
 	sub := must(f.Chroot("sub"))
-	expect(t, second(sub.Open("../x")), billy.ErrCrossedBoundary)
-	expect(t, second(sub.Create("../x")), billy.ErrCrossedBoundary)
+	expectBoundary(t, second(sub.Open("../x")))
+	expectBoundary(t, second(sub.Create("../x")))
 	expect(t, second(f.Stat("sub")), fs.ErrNotExist)
 }
 

@@ -21,27 +21,33 @@ import (
 // FS is a directory as one user sees it. It implements billy.Filesystem and billy.Change, and is
 // safe for concurrent use. It has all of billy.DefaultCapabilities.
 type FS struct {
-	mount *Mount
-	ctx   context.Context // billy's methods take none
-	user  fsop.Cred
-	umask fs.FileMode
-	call  Caller
+	mount   *Mount
+	request context.Context // billy's methods take none; calls use ctx()
+	user    fsop.Cred
+	umask   fs.FileMode
+	call    Caller
+
+	onlyReads bool // Standard has made it
 
 	parent *FS    // nil, unless Chroot or Sub has made it
 	dir    string // in parent
 	isSub  bool   // links mean what they mean in parent; such an FS only reads
 }
 
-// As returns the files for a user. All calls end with ctx.
+// As returns the files for a user. Calls end with ctx, unless they belong to an action that has
+// begun to change files.
 func (m *Mount) As(ctx context.Context, user fsop.Cred, umask fs.FileMode) *FS {
 	user.GIDs, user.LookedUp = slices.Clone(user.GIDs), len(user.GIDs) > fsop.GroupsMax
-	call := func(args fsop.Args) (fsop.Result, error) {
-		if len(user.GIDs) > fsop.LookedUpMax {
-			return nil, errInvalid
-		}
-		return m.invoke(ctx, user, nil, args)
+	f := &FS{mount: m, request: ctx, user: user, umask: umask}
+	f.call = f.invokeUnfenced
+	return f
+}
+
+func (f *FS) invokeUnfenced(args fsop.Args) (fsop.Result, error) {
+	if len(f.user.GIDs) > fsop.LookedUpMax {
+		return nil, errInvalid
 	}
-	return &FS{mount: m, ctx: ctx, user: user, umask: umask, call: call}
+	return f.invoke(nil, args)
 }
 
 // initial leaves the umask to the replicas, because a default access control list overrides it.
@@ -116,6 +122,9 @@ func (f *FS) list(dir fsop.Handle) ([]fs.FileInfo, error) {
 	if _, err := f.lookup(dir, "."); err != nil {
 		return nil, err
 	}
+	if f.mount.BufferWrites {
+		return f.listFlushed(dir)
+	}
 	return f.call.List(dir)
 }
 
@@ -127,7 +136,8 @@ func (f *FS) MkdirAll(name string, mode fs.FileMode) error {
 // Remove implements billy.Basic. As in billy's own, the directory of a Chroot can be removed from within.
 func (f *FS) Remove(name string) error {
 	if f.parent != nil && clean(name) == "." {
-		return pathError("remove", name, errors.Unwrap(f.parent.Remove(f.dir)))
+		err := f.parent.Remove(f.dir)
+		return pathError("remove", name, cmp.Or(errors.Unwrap(err), err))
 	}
 	return f.at("remove", name, how{}, func(e entry) error {
 		if e.is(fsop.TypeDirectory) {
@@ -140,6 +150,9 @@ func (f *FS) Remove(name string) error {
 // Rename implements billy.Basic. Like os.Rename, it replaces no directory.
 func (f *FS) Rename(from, to string) error {
 	return f.at("rename", from, how{}, func(old entry) error {
+		if err := f.mount.lostWrite(old.handle); err != nil {
+			return err // an incomplete file must not replace a complete one
+		}
 		e, err := f.walk(to, creating)
 		if err != nil {
 			return err

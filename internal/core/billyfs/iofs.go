@@ -1,10 +1,20 @@
 package billyfs
 
-import "io/fs"
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/go-git/go-billy/v5"
+)
 
 // Standard returns the files as an fs.StatFS, fs.SubFS and fs.ReadLinkFS. billy's adapter knows no links, and
 // its files cannot seek, which http.FileServerFS needs.
-func (f *FS) Standard() fs.FS { return standard{f} }
+func (f *FS) Standard() fs.FS {
+	reader := *f
+	reader.onlyReads = true
+	reader.call = reader.invokeUnfenced
+	return standard{&reader}
+}
 
 type standard struct{ fs *FS }
 
@@ -29,7 +39,7 @@ func (s standard) Sub(dir string) (fs.FS, error) {
 	return ifValid("sub", dir, func(string) (fs.FS, error) {
 		sub := s.fs.below(dir)
 		sub.isSub = true
-		return sub.Standard(), nil
+		return standard{sub}, nil
 	})
 }
 
@@ -37,5 +47,9 @@ func ifValid[T any](op, name string, call func(string) (T, error)) (none T, err 
 	if !fs.ValidPath(name) {
 		return none, pathError(op, name, errInvalid)
 	}
-	return call(name)
+	result, err := call(name)
+	if errors.Is(err, billy.ErrCrossedBoundary) {
+		return none, &fs.PathError{Op: op, Path: name, Err: err} // as io/fs demands
+	}
+	return result, err
 }

@@ -1,6 +1,7 @@
 package billyfs
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -28,6 +29,9 @@ const (
 func (f *file) Lock() error { return pathError("lock", f.name, f.lock()) }
 
 func (f *file) lock() error {
+	if err := f.flush(); err != nil {
+		return err
+	}
 	m := f.fs.mount
 	m.leases.Start()
 	holder := fsop.LockClient{Name: holderPrefix + rand.Text(), Via: m.via}
@@ -43,7 +47,7 @@ func (f *file) lock() error {
 		}
 		err := f.call.do(f.lockFor(holder))
 		if errors.Is(err, syscall.EAGAIN) {
-			m.pause(f.fs.ctx, wait) // if it ends early, the next call says why
+			m.pause(f.fs.ctx(), wait) // if it ends early, the next call says why
 			continue
 		}
 		if err == nil {
@@ -74,12 +78,13 @@ func (f *file) confirm(holder fsop.LockClient) error {
 	return err
 }
 
-// Unlock releases the file's lock, if it has one.
+// Unlock releases the file's lock, if it has one, even if its buffered writes fail.
 func (f *file) Unlock() error {
 	if f.closed.Load() {
 		return pathError("unlock", f.name, fs.ErrClosed)
 	}
-	return pathError("unlock", f.name, f.unlock())
+	flushErr := f.flush()
+	return pathError("unlock", f.name, cmp.Or(flushErr, f.unlock()))
 }
 
 // unlock ignores the file's context, because deferred calls often run after its end.

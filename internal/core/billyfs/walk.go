@@ -56,7 +56,7 @@ func (e entry) is(t fsop.FileType) bool { return e.attr != nil && e.attr.Type ==
 func (f *FS) at(op, name string, h how, use func(entry) error) (err error) {
 	for range triesMax {
 		var e entry
-		if e, err = f.walk(name, h); err == nil {
+		if e, err = f.walkFlushed(name, h); err == nil {
 			err = use(e)
 		}
 		if !errors.Is(err, syscall.ESTALE) {
