@@ -58,6 +58,3 @@ func (i *Info) ModTime() time.Time { return time.Unix(0, int64(i.Attr.Mtime)) }
 
 // IsDir implements fs.FileInfo.
 func (i *Info) IsDir() bool { return i.Attr.Type == fsop.TypeDirectory }
-
-// Sys implements fs.FileInfo.
-func (i *Info) Sys() any { return &i.Attr }
