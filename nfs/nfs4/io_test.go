@@ -48,7 +48,10 @@ func TestOnlyFilesHaveData(t *testing.T) {
 			{name + " a pipe", nfsv4.NFS4ERR_WRONG_TYPE, []op{root, lookup("p"), o}},
 		})
 	}
-	c.refuses([]refusal{{"WRITE beyond the largest file", nfsv4.NFS4ERR_FBIG, []op{root, lookup("f"), write(anonymous, 1<<63, "x")}}})
+	c.refuses([]refusal{
+		{"WRITE beyond the largest file", nfsv4.NFS4ERR_FBIG, []op{root, lookup("f"), write(anonymous, 1<<63, "x")}},
+		{"WRITE at the offset of an append", nfsv4.NFS4ERR_FBIG, []op{root, lookup("f"), write(anonymous, 1<<64-1, "x")}},
+	})
 	c.do(okay, root, lookup("f"), setAttr(anonymous, modeAttr(0o600)))
 	c.as(1001, 1).refuses([]refusal{
 		{"READ another's file", nfsv4.NFS4ERR_ACCESS, []op{root, lookup("f"), read(anonymous, 0, 1)}},

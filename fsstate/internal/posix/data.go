@@ -51,6 +51,9 @@ func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.Wri
 	if s := t.View().Load(a.Object, &n); s != fsop.OK {
 		return &fsop.WriteResult{Head: fsop.Head{Status: s}}
 	}
+	if a.Offset == fsop.AtEnd && t.State.Rules >= fsop.RulesAppend {
+		a = &fsop.Write{Object: a.Object, Offset: n.Size, Data: a.Data}
+	}
 	wcc := n.WccBefore()
 	if s := mayWrite(t, c, &n, a); s != fsop.OK {
 		r := &fsop.WriteResult{Head: fsop.Head{Status: s}, Wcc: wcc}

@@ -33,9 +33,7 @@ func (f *file) lock() error {
 		return err
 	}
 	m := f.fs.mount
-	m.leases.Start()
-	holder := fsop.LockClient{Name: holderPrefix + rand.Text(), Via: m.via}
-	m.locks.Store(holder, true)
+	holder := m.newHolder()
 	for wait := lockRetryMin; ; wait = min(2*wait, lockRetryMax) {
 		if earlier := f.holder.Load(); earlier != nil {
 			err := f.confirm(*earlier)
@@ -61,6 +59,14 @@ func (f *file) lock() error {
 		m.abandon(holder) // the request may have been executed
 		return err
 	}
+}
+
+// newHolder returns a client whose lease is renewed until release or abandon.
+func (m *Mount) newHolder() fsop.LockClient {
+	m.leases.Start()
+	holder := fsop.LockClient{Name: holderPrefix + rand.Text(), Via: m.via}
+	m.locks.Store(holder, true)
+	return holder
 }
 
 func (f *file) lockFor(holder fsop.LockClient) *fsop.Lock {

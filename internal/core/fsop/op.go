@@ -164,8 +164,8 @@ type Read struct {
 	Count  uint32
 }
 
-// Write writes Data (IOMax bytes at most) at Offset, all or nothing. Data may alias the decoded
-// buffer.
+// Write writes Data (IOMax bytes at most) at Offset, which may be AtEnd, all or nothing. Data may
+// alias the decoded buffer.
 type Write struct {
 	Object Handle
 	Offset uint64
