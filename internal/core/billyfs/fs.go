@@ -32,6 +32,8 @@ type FS struct {
 	parent *FS    // nil, unless Chroot or Sub has made it
 	dir    string // in parent
 	isSub  bool   // links mean what they mean in parent; such an FS only reads
+
+	hidesSnapshots bool // their directory looks missing
 }
 
 // As returns the files for a user. Calls end with ctx, unless they belong to an action that has

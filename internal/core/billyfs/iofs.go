@@ -16,6 +16,13 @@ func (f *FS) Standard() fs.FS {
 	return standard{&reader}
 }
 
+// WithoutSnapshots returns the files with the directory of snapshots missing, also in a Chroot or Sub.
+func (f *FS) WithoutSnapshots() *FS {
+	live := *f
+	live.hidesSnapshots = true
+	return &live
+}
+
 type standard struct{ fs *FS }
 
 func (s standard) Open(name string) (fs.File, error) {

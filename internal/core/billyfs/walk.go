@@ -122,7 +122,7 @@ func (f *FS) walk(name string, h how) (entry, error) {
 		if !slices.Contains(dirs, top) && isDeadEnd(e, err) { // the error must not tell what is there
 			return entry{}, billy.ErrCrossedBoundary
 		}
-		if f.mount.HideSnapshots && e.handle.InSnapshot() && !e.dir.InSnapshot() {
+		if f.hidesSnapshots && e.handle.InSnapshot() {
 			return entry{}, h.hidden()
 		}
 		if errors.Is(err, syscall.ENOENT) {
