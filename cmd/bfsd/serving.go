@@ -27,7 +27,7 @@ type frontendFlags struct {
 	ManageGIDs  bool          `name:"manage-gids" env:"BFSD_MANAGE_GIDS" help:"Look up each user's groups on this machine, in place of the 16 that a call can name."`
 	ACL4        string        `name:"nfs4-acl" env:"BFSD_NFS4_ACL" enum:"auto,on,off" default:"auto" help:"Whether nfs4_getfacl and nfs4_setfacl work: on, off, or auto (off in a cluster that was made before release 0.5). ACLs are enforced either way. With on, some versions of cp -p fail to a local disk."`
 
-	TLS    string `name:"tls" env:"BFSD_TLS" enum:"auto,on,required,off" default:"auto" help:"Whether clients can mount with TLS: auto (once there is a certificate), on (they wait while there is none), required (on, and calls in the clear are refused) or off."`
+	TLS    string `name:"tls" env:"BFSD_TLS" enum:"auto,on,required,off" default:"auto" help:"Whether clients can mount with TLS: auto (they wait while there is no certificate), on (auto, and a missing certificate always raises the alert), required (on, and calls in the clear are refused) or off."`
 	TLSDir string `name:"tls-dir" env:"BFSD_TLS_DIR" placeholder:"DIR" help:"The directory with tls.crt, tls.key and ca.crt, the certificate authority (CA) of the client hosts (default: tls beside the key)."`
 
 	TrustLocalUsers bool `env:"BFSD_TRUST_LOCAL_USERS" help:"Let every user of this machine act as any user, also as root. Without this, on Linux, a program that connects by itself acts as the user who runs it."`

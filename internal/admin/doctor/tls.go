@@ -82,9 +82,7 @@ func (x *examination) certificates(ctx context.Context, report Report) {
 		serves := len(certified) > 0 && (!config.IsReplica(name) || report.Replicas[id].ServesMachines)
 		return !serves && frontEnds[name] == nil
 	})
-	x.shown(ctx, addresses, func(name string) bool {
-		return len(certified) > 0 && (config.IsReplica(name) || frontEnds[name] != nil)
-	})
+	x.shown(ctx, addresses, len(certified) > 0, func(name string) bool { return config.IsReplica(name) || frontEnds[name] != nil })
 	for _, name := range certified {
 		if chain := machines[name]; chain != nil {
 			x.expiry("machine "+name, chain, "Renew it with the same key, and repeat its bfsd machine add with the new --certificate. Afterwards it is refused, and loses what it has not written.")
@@ -101,9 +99,9 @@ func (x *examination) certificateFiles(member, dir string) {
 	}
 }
 
-// shown checks the certificates of the front ends at some addresses, by name. needed reports
-// whether one is known to need TLS: no status says which gateways serve machines.
-func (x *examination) shown(ctx context.Context, addresses map[string]string, needed func(name string) bool) {
+// shown checks the certificates of the front ends at some addresses, by name. setUp reports
+// whether one is known to be set up for TLS: no status says which gateways serve machines.
+func (x *examination) shown(ctx context.Context, addresses map[string]string, hasMachines bool, setUp func(name string) bool) {
 	names := slices.Sorted(maps.Keys(addresses))
 	chains, errs := make([][]*x509.Certificate, len(names)), make([]error, len(names))
 	var probes sync.WaitGroup
@@ -115,9 +113,10 @@ func (x *examination) shown(ctx context.Context, addresses map[string]string, ne
 		switch about := "TLS of " + name; {
 		case errs[i] == nil:
 			x.expiry(about, chains[i], renewAdvice)
+		case !setUp(name): // every front end without a certificate lets clients wait
 		case errors.Is(errs[i], io.EOF): // other checks report a front end that does not answer
 			x.find(Warning, about, "Look into its log. "+renewAdvice, "it hangs up when asked for TLS, as it does without a valid certificate or without ca.crt")
-		case errors.Is(errs[i], rpc.ErrNoTLS) && needed(name):
+		case errors.Is(errs[i], rpc.ErrNoTLS) && hasMachines:
 			x.find(Warning, about, "If machines mount it with TLS, give it its directory tls, and run it without --tls off: see docs/tls.md.",
 				"it shows no certificate and refuses TLS, so such mounts fail")
 		}

@@ -30,7 +30,7 @@ func TestAdmittedMachinesWaitForARebuiltFrontEnd(t *testing.T) {
 		exports Exports
 		want    string // without files, without ca.crt, and with all
 	}{
-		{"no machine", admitting(), "denied hub hub"},                                                                 //nolint:dupword // one word for each step
+		{"no machine", admitting(), "waits hub hub"},                                                                 //nolint:dupword // one word for each step
 		{"a machine", admitting(authority.Issue(t, "desk", time.Hour)), "waits waits hub"},                            //nolint:dupword // one word for each step
 		{"no answer", func() ([]fsop.ExportEntry, error) { return nil, context.DeadlineExceeded }, "waits waits hub"}, //nolint:dupword // one word for each step
 	} {
@@ -72,4 +72,16 @@ func TestTheLogNamesARefusedMachineAtALimitedRate(t *testing.T) {
 		time.Sleep(refusalInterval)
 		connect(renewed, refusalsMax+1)
 	})
+}
+
+// The export policy does not name hosts that mount with xprtsec=tls, so nothing tells a front end on
+// a new machine that it has any. A refusal would make their hard mounts drop unwritten data.
+func TestAFrontEndThatHasLostItsStateLetsTLSClientsWait(t *testing.T) {
+	dir := t.TempDir()
+	testcert.Authority(t).Issue(t, "hub", time.Hour).Write(t, filepath.Join(dir, "tls"))
+	before, _ := offer(t, Auto, dir, t.TempDir())
+	rebuilt, _ := offer(t, Auto, t.TempDir(), t.TempDir())
+	if got := answer(before) + " " + answer(rebuilt); got != "hub waits" {
+		t.Errorf("before and after the loss a client gets: %s", got)
+	}
 }

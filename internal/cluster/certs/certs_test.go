@@ -54,7 +54,7 @@ func TestAFrontEndFollowsItsFilesAndNeverFallsBackToADenial(t *testing.T) {
 			name, want, logs string
 			do               func()
 		}{
-			{"no files", "denied", "", func() {}},
+			{"no files", "waits", "", func() {}},
 			{"a certificate", "first", "serving TLS", func() { authority.Issue(t, "first", time.Hour).Write(t, stem) }},
 			{"half a renewal", "first", "stay in use", func() { kit.Write(t, stem+".crt", authority.Issue(t, "half", time.Hour).PEM(), 0o644) }},
 			{"an expired one", "first", "has expired", func() { authority.Issue(t, "old", -time.Hour).Write(t, stem) }},
@@ -66,8 +66,8 @@ func TestAFrontEndFollowsItsFilesAndNeverFallsBackToADenial(t *testing.T) {
 				restart(Auto)
 			}},
 			{"off", "denied", "", func() { restart(Off) }},
-			{"auto after off", "denied", "", func() { restart(Auto) }},
-			{"on", "waits", "", func() { restart(On) }},
+			{"auto after off", "waits", "", func() { restart(Auto) }},
+			{"on", "waits", "mounts with TLS wait", func() { restart(On) }},
 		} {
 			step.do()
 			if got := answer(o); got != step.want || !strings.Contains(log.String(), step.logs) {

@@ -24,8 +24,8 @@ import (
 
 // The values of --tls.
 const (
-	Auto     = "auto"     // On, from the first certificate or admitted machine on
-	On       = "on"       // clients that ask for TLS wait while there is no valid certificate
+	Auto     = "auto"     // clients that ask for TLS wait while there is no valid certificate
+	On       = "on"       // Auto, and the lack of one is reported even before the first
 	Required = "required" // On, and calls in the clear are refused
 	Off      = "off"
 )
@@ -45,8 +45,8 @@ type Offer struct {
 	exports   Exports
 	log       *slog.Logger
 
-	expected atomic.Bool // clients may have mounted with TLS
-	verifies atomic.Bool // and with certificates of their own
+	expected atomic.Bool // the lack of a certificate is a fault to report
+	verifies atomic.Bool // clients may have mounted with certificates of their own
 	state    atomic.Pointer[offered]
 	reading  singleflight.Group
 	refused  refusals
@@ -149,18 +149,15 @@ func (o *Offer) complain(before error) {
 	case o.expected.Load():
 		o.log.Error("there is no valid TLS certificate, so mounts with TLS wait; correct the files, or unmount before you give TLS up with --tls off: such mounts would lose data", "dir", o.dir, "err", now.problem)
 	case !errors.Is(now.problem, fs.ErrNotExist):
-		o.log.Warn("the TLS files are unusable, so TLS is not offered", "dir", o.dir, "err", now.problem)
+		o.log.Warn("the TLS files are unusable, so mounts with TLS wait", "dir", o.dir, "err", now.problem)
 	}
 }
 
 func (o *Offer) config() (*tls.Config, error) {
 	now := o.current()
 	if now.files == nil {
-		lack := fmt.Errorf("there is no valid certificate: %w", now.problem)
-		if o.expected.Load() {
-			return nil, lack
-		}
-		return nil, o.awaited(lack)
+		// Never a refusal: a front end that has lost its state cannot know who has mounted it.
+		return nil, fmt.Errorf("there is no valid certificate: %w", now.problem)
 	}
 	if now.authorities == nil {
 		if err := o.awaited(fmt.Errorf("%s lacks %s", o.dir, AuthorityFile)); err != nil {
