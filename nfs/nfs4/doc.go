@@ -22,9 +22,8 @@
 //
 // Byte-range locks are in the file system's lock table, together with those of version 3. They
 // survive every restart, so there is no grace period. Opens are kept by the front end alone, so
-// that they cost no agreement. It checks them against each other (share_deny). Opens that deny
-// something are in the lock table as well, where they exclude each other whatever front end they
-// use. Permissions are checked at each READ and WRITE, as in version 3.
+// that they cost no agreement. So nothing can exclude them, and an open that denies others access
+// (share_deny) is refused. Permissions are checked at each READ and WRITE, as in version 3.
 //
 // Package internal/clients owns the records of all this, and their mutex. There, changes under a
 // lock are fenced (fence.go), the memory of locks is a cache (holdings.go), a client that waits for
@@ -44,7 +43,7 @@
 // recovery. The front end compares its memory with the table every 10 s, to tell the client
 // (holdings.go).
 //
-// A client of version 4 has one name for locks, reservations, renewals and the duplicate-request
+// A client of version 4 has one name for locks, renewals and the duplicate-request
 // cache: a checksum of its owner name, first address and boot verifier, plus its gateway if that is
 // on its own machine. Its session id carries the name to new addresses and other front ends. The
 // first address stays in it so that machines made from one image can share a front end.

@@ -49,7 +49,7 @@ func TestLocksExcludeOtherOwners(t *testing.T) {
 
 func TestARemovedFileIsClosed(t *testing.T) {
 	c := start(t)
-	open := c.state(root, denying(creating("f", guarded(modeAttr(0o644))), forWriting), locking(current, "o", nfsv4.WRITE_LT, 0, 1))
+	open := c.state(root, creating("f", guarded(modeAttr(0o644))), locking(current, "o", nfsv4.WRITE_LT, 0, 1))
 	c.do(nfsv4.NFS4ERR_BAD_STATEID, root, lookup("f"), closing(open)) // the stateid of the lock
 	again := c.state(root, opening("f", forReading))
 	fh := c.handle(root, lookup("f"))

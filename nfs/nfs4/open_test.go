@@ -170,36 +170,6 @@ func TestOpensOfOneOwnerAreOne(t *testing.T) {
 	c.do(nfsv4.NFS4ERR_BAD_STATEID, append(file, read(less, 0, 1))...)
 }
 
-func TestOpensDenyOthersAccess(t *testing.T) {
-	server := serve(t, fresh(), "one")
-	c, other := mount(t, server), dial(t, server, "127.0.0.2")
-	other.introduce()
-	c.furnish()
-	c.do(okay, root, lookup("f"), setAttr(bypass, modeAttr(0o666)))
-	id := c.state(root, denying(opening("f", forBoth), forWriting))
-	denied := nfsv4.NFS4ERR_SHARE_DENIED
-	c.do(denied, root, by("another", opening("f", forWriting)))
-	c.do(denied, root, by("another", denying(opening("f", forReading), forReading)))
-	other.do(denied, root, creating("f", unchecked(sizeAttr(0)))) // does not truncate
-	other.do(okay, root, opening("f", forReading), closing(current))
-	other.do(nfsv4.NFS4ERR_LOCKED, root, lookup("f"), write(anonymous, 0, "x"))
-	other.do(nfsv4.NFS4ERR_LOCKED, root, lookup("f"), setAttr(anonymous, sizeAttr(0)))
-	if got := other.contents("f"); got != "data" {
-		t.Errorf("the file has %q, want what it had", got)
-	}
-	c.do(denied, root, opening("f", forWriting)) // the same owner
-	c.do(denied, root, denying(opening("f", forReading), forReading))
-	c.do(okay, root, opening("f", forReading))
-	id.Seqid = 0
-	c.do(okay, root, lookup("f"), downgrade(id, forReading, 0))
-	other.do(okay, root, opening("f", forWriting))
-	c.do(denied, root, denying(opening("f", forReading), forWriting))
-	other.do(okay, root, opening("f", forWriting), closing(current))
-	c.do(okay, root, lookup("f"), closing(id))
-	c.do(okay, root, denying(opening("f", forReading), forBoth), closing(current))
-	other.do(okay, root, opening("f", forBoth), closing(current))
-}
-
 // RFC 8881 §16.2.3.1.2.
 func TestTheCurrentStateidBelongsToTheCurrentHandle(t *testing.T) {
 	c := start(t)

@@ -131,6 +131,7 @@ const (
 	errDelay             status = clients.ErrDelay
 	errSame              status = 10009
 	errDenied            status = clients.ErrDenied
+	errShareDenied       status = 10015
 	errExpired           status = clients.ErrExpired
 	errNoFileHandle      status = 10020
 	errMinorVersMismatch status = 10021
@@ -161,13 +162,13 @@ var statusNames = map[status]string{
 	errIsDir: "ISDIR", errInval: "INVAL", errFBig: "FBIG", errNoSpc: "NOSPC", errROFS: "ROFS", errMLink: "MLINK", errNameTooLong: "NAMETOOLONG",
 	errNotEmpty: "NOTEMPTY", errDQuot: "DQUOT", errStale: "STALE", errBadHandle: "BADHANDLE", errBadCookie: "BAD_COOKIE", errNotSupp: "NOTSUPP",
 	errTooSmall: "TOOSMALL", errServerFault: "SERVERFAULT", errBadType: "BADTYPE", errDelay: "DELAY", errSame: "SAME", errDenied: "DENIED",
-	clients.ErrShareDenied: "SHARE_DENIED", clients.ErrNoGrace: "NO_GRACE", errNoFileHandle: "NOFILEHANDLE", errMinorVersMismatch: "MINOR_VERS_MISMATCH",
+	errShareDenied: "SHARE_DENIED", clients.ErrNoGrace: "NO_GRACE", errNoFileHandle: "NOFILEHANDLE", errMinorVersMismatch: "MINOR_VERS_MISMATCH",
 	clients.ErrStaleClientID: "STALE_CLIENTID", clients.ErrOldStateID: "OLD_STATEID", errBadStateID: "BAD_STATEID", errNotSame: "NOT_SAME", errSymlink: "SYMLINK",
 	errAttrNotSupp: "ATTRNOTSUPP", errBadXDR: "BADXDR", clients.ErrLocksHeld: "LOCKS_HELD", errOpenMode: "OPENMODE", errBadOwner: "BADOWNER",
 	errBadName: "BADNAME", errOpIllegal: "OP_ILLEGAL", errDeadlock: "DEADLOCK", clients.ErrBadSession: "BADSESSION", clients.ErrBadSlot: "BADSLOT",
 	clients.ErrSeqMisordered: "SEQ_MISORDERED", errSequencePos: "SEQUENCE_POS", clients.ErrTooManyOps: "TOO_MANY_OPS",
 	errOpNotInSession: "OP_NOT_IN_SESSION", clients.ErrClientIDBusy: "CLIENTID_BUSY", errSeqFalseRetry: "SEQ_FALSE_RETRY", errNotOnlyOp: "NOT_ONLY_OP",
-	errWrongType: "WRONG_TYPE", clients.ErrLocked: "LOCKED", errExpired: "EXPIRED", clients.ErrGrace: "GRACE", clients.ErrClientIDInUse: "CLID_INUSE", clients.ErrCompleteAlready: "COMPLETE_ALREADY",
+	errWrongType: "WRONG_TYPE", errExpired: "EXPIRED", clients.ErrGrace: "GRACE", clients.ErrClientIDInUse: "CLID_INUSE", clients.ErrCompleteAlready: "COMPLETE_ALREADY",
 	clients.ErrReqTooBig: "REQ_TOO_BIG", clients.ErrRepTooBig: "REP_TOO_BIG", clients.ErrRepTooBigToCache: "REP_TOO_BIG_TO_CACHE",
 	errEncrAlgUnsupp: "ENCR_ALG_UNSUPP", errReclaimBad: "RECLAIM_BAD",
 	errNXIO: "NXIO", errUnionNotSupp: "UNION_NOTSUPP", errNoXattr: "NOXATTR", errXattrTooBig: "XATTR2BIG",

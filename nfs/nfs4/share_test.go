@@ -7,24 +7,21 @@ import (
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
 
-// The rule of RFC 8881 §9.7, for every pair of opens by two owners, and for an owner that opens a file twice.
-func TestEveryPairOfShareModes(t *testing.T) {
-	c := start(t)
+// No front end knows the opens of the others, so none may promise to keep them out.
+func TestShareReservationsAreRefused(t *testing.T) {
+	backend := fresh()
+	c, other := mount(t, serve(t, backend, "one")), dial(t, serve(t, backend, "two"), "127.0.0.2")
+	other.introduce()
 	c.furnish()
-	for access := range uint32(forBoth) {
-		for deny := range uint32(forBoth + 1) {
-			id := c.state(root, denying(opening("f", access+1), deny))
-			for access2 := range uint32(forBoth) {
-				for deny2 := range uint32(forBoth + 1) {
-					want := okay
-					if (access+1)&deny2 != 0 || deny&(access2+1) != 0 {
-						want = nfsv4.NFS4ERR_SHARE_DENIED
-					}
-					c.do(want, root, by("another", denying(opening("f", access2+1), deny2)), closing(current))
-				}
-			}
-			c.do(okay, root, lookup("f"), closing(id))
-		}
+	other.do(okay, root, opening("f", forBoth))
+	for _, deny := range []uint32{forReading, forWriting, forBoth} {
+		c.do(nfsv4.NFS4ERR_SHARE_DENIED, root, denying(opening("f", forBoth), deny))
+		c.do(nfsv4.NFS4ERR_SHARE_DENIED, root, denying(creating("f", unchecked(sizeAttr(0))), deny))
+		c.do(nfsv4.NFS4ERR_SHARE_DENIED, root, denying(creating("new", guarded(modeAttr(0o644))), deny))
+	}
+	c.do(nfsv4.NFS4ERR_NOENT, root, lookup("new"))
+	if got := other.contents("f"); got != "data" {
+		t.Errorf("the file has %q, want what it had", got)
 	}
 }
 
@@ -37,13 +34,12 @@ func TestEveryDowngrade(t *testing.T) {
 		{[]mode{{forReading, 0}}, []mode{{forReading, 0}}},
 		{[]mode{{forReading, 0}, {forBoth, 0}}, []mode{{forReading, 0}, {forBoth, 0}}},
 		{[]mode{{forReading, 0}, {forWriting, 0}}, []mode{{forReading, 0}, {forWriting, 0}, {forBoth, 0}}},
-		{[]mode{{forReading, 0}, {forReading, forWriting}}, []mode{{forReading, 0}, {forReading, forWriting}}},
 	} {
 		for to := range uint32(16) {
 			less := mode{to & 3, to >> 2}
 			var id nfsv4.Stateid4
 			for _, m := range tc.opens {
-				id = c.state(root, denying(opening("f", m.access), m.deny))
+				id = c.state(root, opening("f", m.access))
 			}
 			want := nfsv4.NFS4ERR_INVAL
 			if slices.Contains(tc.allowed, less) {

@@ -62,8 +62,6 @@ func TestChangesOfRangesFollowTheRulesOfWrite(t *testing.T) {
 			for _, other := range []string{"d", "l", "p"} {
 				try(c, nfsv4.NFS4ERR_WRONG_TYPE, other, anonymous)
 			}
-			c.do(okay, root, denying(creating("h", guarded(modeAttr(0o644))), forWriting))
-			try(c, nfsv4.NFS4ERR_LOCKED, "h", anonymous)
 			c.conn.(direct).releaseLocks(t)
 			try(c, nfsv4.NFS4ERR_EXPIRED, "g", lock)
 		})

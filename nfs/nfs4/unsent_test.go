@@ -16,6 +16,7 @@ var unsent = []struct {
 		"EXPIRED OLD_STATEID":      "OPEN",
 		"DIRDELEG_UNAVAIL NOTSUPP": "GET_DIR_DELEGATION", // the result says "unavailable"
 	}},
+	{"it has no share reservations, so no open is lost", map[string]string{"LOCKED": "*", "EXPIRED": "OPEN_DOWNGRADE"}},
 	{"it has no back channel", map[string]string{"BACK_CHAN_BUSY CB_PATH_DOWN": "*", "INVAL": "BACKCHANNEL_CTL"}},
 	{"handles last for ever, and file systems do not migrate", map[string]string{"FHEXPIRED MOVED": "*"}},
 	{"it has AUTH_SYS only, and does not protect state", map[string]string{
@@ -38,6 +39,7 @@ var unsent = []struct {
 	}},
 	{"the operation does not ask the file system", map[string]string{
 		"DELAY SERVERFAULT": "BACKCHANNEL_CTL BIND_CONN_TO_SESSION DESTROY_CLIENTID DESTROY_SESSION EXCHANGE_ID SET_SSV TEST_STATEID",
+		"SERVERFAULT STALE": "FREE_STATEID OPEN_DOWNGRADE",
 		"ACCESS DELAY INVAL IO NOTDIR SERVERFAULT STALE WRONG_TYPE": "GET_DIR_DELEGATION RECLAIM_COMPLETE RESTOREFH SAVEFH",
 	}},
 	{"it permits the request", map[string]string{
