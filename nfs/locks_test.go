@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"bfsd/fsstate"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"
@@ -188,4 +191,31 @@ func FuzzLocks(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAHostThatWasSilentForADayCannotWriteUnderItsLostLock(t *testing.T) {
+	var hours atomic.Int64
+	now := func() time.Time { return time.Unix(1_700_000_000+3600*hours.Load(), 0) }
+	e := start(t, withLocks, func(_ *nfs.Config, s *spy) {
+		s.Backend = nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsstate.RulesNewest}), now)
+	})
+	c, f := e.dialRPC(), e.file("f", "data")
+	lock := func(host string) *nlm.LockArgs {
+		return &nlm.LockArgs{Exclusive: true, Lock: nlm.Lock{Caller: host, FH: f, SVID: 1}}
+	}
+	const silent = "nfsclient" // the name in the credentials of e.user
+	if got := e.lockCall(c, nlm.ProcLock, lock(silent)); got != nlm.Granted {
+		t.Fatalf("the first lock: %v", got)
+	}
+	for e.lockCall(c, nlm.ProcLock, lock("next")) != nlm.Granted {
+		if hours.Add(1) > 25 {
+			t.Fatal("the silent host keeps its lock")
+		}
+	}
+	want(t, e.user.WriteAt(e.ctx, f, 0, []byte("stale")), nfs3.ErrIO)
+	if got := e.attr(f).Size; got != 4 {
+		t.Errorf("the refused write has made the file %d bytes long", got)
+	}
+	e.lockCall(c, nlm.ProcUnlock, &nlm.UnlockArgs{Lock: lock(silent).Lock})
+	kit.Must(t, e.user.WriteAt(e.ctx, f, 0, []byte("later")))
 }

@@ -72,7 +72,7 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 	var owner lockOwner
 	var ok bool
 	switch key.Lo & lockKind {
-	case lockHeld:
+	case lockHeld, lockLost:
 		var h heldLock
 		ok = h.decode(id, b) && h.first <= h.last && h.last <= fsop.SizeMax
 		owner = h.owner

@@ -112,14 +112,18 @@ func (l *locking) room(client, n uint64) bool {
 
 // dropClient removes all records of a client, and grants the requests that they blocked.
 func (l *locking) dropClient(number uint64) {
-	var files []uint64
-	l.view().Scan(IndexKey(number, 0), IndexKey(number, ^uint64(0)), func(k tree.Key, _ []byte) bool {
+	l.drop(number, l.view().filesOf(number))
+	l.tree.Delete(lockClientKey(number)) // normally gone already; in a corrupt state, callers would loop for ever
+	delete(l.seen, number)
+}
+
+// filesOf returns the files with a client's records.
+func (v View) filesOf(number uint64) (files []uint64) {
+	v.Scan(IndexKey(number, 0), IndexKey(number, ^uint64(0)), func(k tree.Key, _ []byte) bool {
 		files = append(files, k.Lo)
 		return true
 	})
-	l.drop(number, files)
-	l.tree.Delete(lockClientKey(number)) // normally gone already; in a corrupt state, callers would loop for ever
-	delete(l.seen, number)
+	return files
 }
 
 // drop removes a client's records on files, and grants the requests that they blocked.
@@ -149,6 +153,16 @@ func (v View) servedFiles(via fsop.FrontEnd, number uint64) (files []uint64, who
 
 // dropOn removes the records on a file whose client satisfies a condition.
 func (l *locking) dropOn(ino uint64, of func(client uint64) bool) {
+	l.dropClaims(ino, of)
+	for _, h := range l.view().lostOn(ino) {
+		if of(h.owner.client) {
+			l.dropRecord(ino, h.owner.client, lockLost, h.id)
+		}
+	}
+}
+
+// dropClaims is dropOn for the records that can block others: all but lost locks.
+func (l *locking) dropClaims(ino uint64, of func(client uint64) bool) {
 	f := l.file(ino)
 	for _, h := range slices.Clone(f.held.all) {
 		if of(h.owner.client) {

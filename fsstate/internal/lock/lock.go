@@ -68,7 +68,7 @@ func (l *locking) blockers(ino uint64, want *heldLock) []lockOwner {
 	for f.conflict(want) != nil {
 		if dead := l.expired(f, want); len(dead) > 0 {
 			for _, client := range dead {
-				l.dropClient(client)
+				l.expire(client, ino)
 			}
 			f = l.file(ino)
 			continue
@@ -160,6 +160,7 @@ func (l *locking) acquire(ino uint64, want *heldLock) (downgraded bool) {
 	for _, h := range reduced {
 		l.subtract(ino, h, want.first, want.last)
 	}
+	l.replaceLost(ino, want)
 	return downgraded
 }
 
@@ -170,13 +171,21 @@ func adjacent(a, b *heldLock) bool {
 
 // subtract removes a range from a lock.
 func (l *locking) subtract(ino uint64, h *heldLock, first, last uint64) {
-	if h.first < first {
-		l.addHeld(ino, &heldLock{owner: h.owner, oh: h.oh, exclusive: h.exclusive, first: h.first, last: first - 1})
-	}
-	if h.last > last {
-		l.addHeld(ino, &heldLock{owner: h.owner, oh: h.oh, exclusive: h.exclusive, first: last + 1, last: h.last})
+	for _, rest := range h.without(first, last) {
+		l.addHeld(ino, &rest)
 	}
 	l.dropHeld(ino, h) // last, because a client without records leaves the table
+}
+
+// without returns the parts of a lock before and after a range that overlaps it.
+func (h *heldLock) without(first, last uint64) (rest []heldLock) {
+	if h.first < first {
+		rest = append(rest, heldLock{owner: h.owner, oh: h.oh, exclusive: h.exclusive, first: h.first, last: first - 1})
+	}
+	if h.last > last {
+		rest = append(rest, heldLock{owner: h.owner, oh: h.oh, exclusive: h.exclusive, first: last + 1, last: h.last})
+	}
+	return rest
 }
 
 func (l *locking) addHeld(ino uint64, h *heldLock) {
@@ -214,6 +223,7 @@ func (table *Table) Unlock(op *fsop.Op, a *fsop.Unlock, now fsop.Time) *fsop.Loc
 			return l.result(fsop.ENOLCK)
 		}
 	}
+	l.unlockLost(n.Ino, owner, first, last)
 	l.release(n.Ino, owner, first, last)
 	for _, r := range slices.Clone(l.file(n.Ino).requests.of(owner)) {
 		// A request for exactly this range is cancelled, as by Linux's server: the client's

@@ -16,7 +16,7 @@ import (
 //	15<<60                           0                        totals
 //	15<<60 | 1<<56                   client number            a client
 //	15<<60 | 2<<56 | hash            rest of the hash         the numbers of the clients with a name, in order
-//	15<<60 | 3<<56 | inode number    kind of record | id      a lock, request or reservation on a file
+//	15<<60 | 3<<56 | inode number    kind of record | id      a lock, request, reservation or lost lock on a file
 //	15<<60 | 4<<56 | client number   inode number             how many records the client has on the file
 //	15<<60 | 5<<56 | hash            id                       a waiting request, by hash of its front end
 //	15<<60 | 6<<56 | hash            id                       likewise, a granted request whose client has yet to be told
@@ -39,6 +39,7 @@ const (
 	lockHeld   = 0 << 62
 	lockWanted = 1 << 62
 	lockShared = 2 << 62
+	lockLost   = 3 << 62
 	lockKind   = 3 << 62
 	lockIDMask = 1<<62 - 1
 )

@@ -52,7 +52,7 @@ func (l *locking) sharesAgainst(ino uint64, want *shareLock) []shareLock {
 		if dead == 0 {
 			return shares
 		}
-		l.dropClient(dead)
+		l.expire(dead, ino)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestAdmittedMachinesWaitForARebuiltFrontEnd(t *testing.T) {
 		exports Exports
 		want    string // without files, without ca.crt, and with all
 	}{
-		{"no machine", admitting(), "waits hub hub"},                                                                 //nolint:dupword // one word for each step
+		{"no machine", admitting(), "waits hub hub"},                                                                  //nolint:dupword // one word for each step
 		{"a machine", admitting(authority.Issue(t, "desk", time.Hour)), "waits waits hub"},                            //nolint:dupword // one word for each step
 		{"no answer", func() ([]fsop.ExportEntry, error) { return nil, context.DeadlineExceeded }, "waits waits hub"}, //nolint:dupword // one word for each step
 	} {
