@@ -53,6 +53,9 @@ func (s fileSet) each(ctx context.Context, do func(ctx context.Context, path str
 		g.Go(func() (err error) {
 			buf := make([]byte, s.size)
 			for i := w; i < s.count && err == nil; i += s.workers {
+				if ctx.Err() != nil { // changes outlast it
+					return ctx.Err()
+				}
 				err = do(ctx, fmt.Sprintf("%s%d-%d/f%d", s.name, w, i/s.workers/lifePerDirectory, i), buf)
 			}
 			return err

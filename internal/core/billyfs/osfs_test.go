@@ -25,7 +25,9 @@ func TestRandomHistoriesAgreeWithOSFS(t *testing.T) {
 	for i := range tier.Stretch[uint64](tier.Pick[uint64](25, 100), 1000) {
 		seed := tier.Seed(t, 1) + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			want, got := play(t, osfs.New(t.TempDir()), seed), play(t, must(empty(t).Chroot("/")), seed)
+			files := empty(t)
+			files.mount.BufferWrites = seed%2 == 0
+			want, got := play(t, osfs.New(t.TempDir()), seed), play(t, must(files.Chroot("/")), seed)
 			for i := range want {
 				if got[i] != want[i] {
 					t.Fatalf("%s\nosfs: %s\nbfsd: %s", strings.Join(want[:i], "\n"), want[i], got[i])

@@ -132,6 +132,8 @@ func TestGoProgramWritesBesideALiarAndAKernelMountReads(t *testing.T) {
 	})
 }
 
+const goGit = "github.com/go-git/go-git/v5@v5.19.5"
+
 // go-git is no dependency of ours, so its program has a module of its own. It repacks no symbolic
 // links, on any file system.
 func TestGoGitClonesCommitsAndRepacks(t *testing.T) {
@@ -146,7 +148,7 @@ func TestGoGitClonesCommitsAndRepacks(t *testing.T) {
 		t.Errorf("the page's first program has %d bytes", first.Size())
 	}
 	o.sh(`cp "$TREE/internal/test/e2e/testdata/gogit/main.go" .
-go mod edit -require github.com/go-git/go-git/v5@v5.19.5
+go mod edit -require ` + goGit + `
 go build -mod=mod -ldflags=-s .
 git init -q origin; cd origin
 commit() { git add .; git -c user.name=test -c user.email=test@example.com commit -qm "$1"; }
@@ -161,6 +163,24 @@ head -c 3000000 /dev/urandom >large; chmod +x large; commit second`)
 git fsck --strict --no-progress; git status --short; git log --format=%s; stat -c %a .git; git count-objects; ls .git/objects/pack | wc -l`)
 	if want := "third\nsecond\nfirst\n750\n0 objects, 0 kilobytes\n2"; strings.TrimSpace(out) != want {
 		t.Errorf("git says on a mount:\n%s\nwant:\n%s", out, want)
+	}
+}
+
+func TestGoGitAgreesWithALocalDirectoryWheneverContextsEnd(t *testing.T) {
+	tier.Long(t)
+	takeTurn(t)
+	s, dir, o := harness.NewSite(t), t.TempDir(), newOutsider(t)
+	kit.Write(t, filepath.Join(o.dir, "main.go"), o.block("git.Open"), 0o644)
+	o.sh(strings.Replace(o.block("=../bfsd"), "../bfsd", `"$TREE"`, 1) + `go mod edit -require ` + goGit + `
+go build -mod=mod -ldflags=-s -o example .
+cp "$TREE/internal/test/e2e/testdata/wiki/main.go" .
+go build -mod=mod -ldflags=-s -o wiki .`)
+
+	harness.StartUp(s, dir)
+	o.addKey(s, dir)
+	out := kit.Output(t, o.prepare(s.Program(t.Context(), "sh", "-euc", "./example; ./example; ./wiki direct; ./wiki buffered")))
+	if commits := strings.Fields(out); len(commits) != 2 || commits[0] == commits[1] {
+		t.Errorf("two runs of the page's program print %q", out)
 	}
 }
 

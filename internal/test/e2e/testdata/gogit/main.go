@@ -24,7 +24,7 @@ func must[T any](v T, err error) T {
 
 func main() {
 	ctx := context.Background()
-	c := must(files.Open(ctx, files.Options{Config: os.Getenv("BFSD_CONFIG"), Key: os.Getenv("BFSD_KEY")}))
+	c := must(files.Open(ctx, files.Options{Config: os.Getenv("BFSD_CONFIG"), Key: os.Getenv("BFSD_KEY"), BufferWrites: true}))
 	defer c.Close()
 	tree := must(c.Billy(ctx, files.CurrentUser()).Chroot("clone"))
 	storage := filesystem.NewStorage(must(tree.Chroot(".git")), cache.NewObjectLRUDefault())
