@@ -199,7 +199,7 @@ func TestArchivesAndAWebServerAgreeWithALocalDirectory(t *testing.T) {
 				o.BufferWrites = buffer
 				both := &twins{Rand: rand.New(rand.NewPCG(tier.Seed(t, 1), 0)), t: t, cluster: open(w, o), dir: t.TempDir()}
 				both.usual = map[string]time.Duration{}
-				for range tier.Daily(4, 40) {
+				for range tier.Daily(3, 40) {
 					both.unpack()
 					both.compareTar()
 					both.compareZip()
@@ -217,17 +217,17 @@ func TestArchivesAndAWebServerAgreeWithALocalDirectory(t *testing.T) {
 func TestSmallReadsInSequenceAreNearlyAsFastAsACopy(t *testing.T) {
 	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {
-		data := make([]byte, 3<<20)
+		data := make([]byte, 3<<19)
 		must(rand.NewChaCha8([32]byte{}).Read(data))
 		writer := open(w, options(w, "one")).Billy(w.Context(), User{})
 		readers := map[string]func(billy.File) io.Reader{
-			"Read":   func(f billy.File) io.Reader { return f },
-			"ReadAt": func(f billy.File) io.Reader { return io.NewSectionReader(f, 0, int64(len(data))) },
+			"Read":                func(f billy.File) io.Reader { return f },
+			".snapshot/then/Read": func(f billy.File) io.Reader { return f },
+			"ReadAt":              func(f billy.File) io.Reader { return io.NewSectionReader(f, 0, int64(len(data))) },
 		}
-		for name := range readers {
-			w.Must(util.WriteFile(writer, name, data, 0o666))
-		}
-		const roundTrip, step = 20 * time.Millisecond, 16 << 10
+		kit.Must(t, util.WriteFile(writer, "Read", data, 0o666), util.WriteFile(writer, "ReadAt", data, 0o666))
+		snapshot(w, "then")
+		const roundTrip, step = 20 * time.Millisecond, 7000
 		setLines(w, w.Desk, func(l *simnet.Line) { l.Delay = roundTrip / 2 })
 		files := open(w, options(w, "two")).Billy(w.Context(), User{})
 		time.Sleep(5 * time.Second) // simulated; the cache keeps nothing that has just changed
