@@ -22,7 +22,7 @@ func Example() {
 func greet(config, key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	cluster, err := files.Open(ctx, files.Options{Config: config, Key: key, HideSnapshots: true})
+	cluster, err := files.Open(ctx, files.Options{Config: config, Key: key})
 	if err != nil {
 		return err
 	}
