@@ -74,7 +74,8 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 	switch key.Lo & lockKind {
 	case lockHeld, lockLost:
 		var h heldLock
-		ok = h.decode(id, b) && h.first <= h.last && h.last <= fsop.SizeMax
+		known := key.Lo&lockKind == lockHeld || k.State.Rules >= fsop.RulesLostLocks
+		ok = known && h.decode(id, b) && h.first <= h.last && h.last <= fsop.SizeMax
 		owner = h.owner
 	case lockWanted:
 		var r lockRequest
