@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"bfsd/internal/core/fsop"
-	"bfsd/replica/config"
 )
 
-const defaultUmask = 0o022
+const (
+	defaultUmask = 0o022
+	nobodysGroup = 65534
+)
 
 // User is the identity whose permissions apply. The zero value is root with a umask of 0o022. Most
 // programs want [CurrentUser].
@@ -26,7 +28,7 @@ type User struct {
 
 func (u User) cred() fsop.Cred {
 	if u.GID == 0 && u.UID != 0 && !u.RootGroup {
-		u.GID = config.Nobody
+		u.GID = nobodysGroup
 	}
 	return fsop.Cred{UID: u.UID, GID: u.GID, GIDs: u.Groups}
 }

@@ -52,11 +52,8 @@ func TestTheZeroFieldsOfAUserGiveNothingAway(t *testing.T) {
 }
 
 func TestCurrentUserKeepsAUmaskAndAGroupOfZero(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells the umask")
-	}
 	defer syscall.Umask(syscall.Umask(0))
-	if got := CurrentUser().umask(); got != 0 {
+	if got := CurrentUser().umask(); got != 0 && runtime.GOOS == "linux" { // no other system tells it
 		t.Errorf("the umask is %o", got)
 	}
 	if got := processUser(1001, 0, 0o022).cred().GID; got != 0 {
