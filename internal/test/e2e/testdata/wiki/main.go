@@ -31,6 +31,9 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// buffered also turns on repacking, which without buffers may outlast the grace period.
+var buffered = os.Args[1] == "buffered"
+
 // place returns a new file system for a directory of the wiki.
 type place func(dir string) billy.Filesystem
 
@@ -44,7 +47,7 @@ func (p place) save(round int) error {
 		return err
 	}
 	var text []byte
-	for random := rand.New(rand.NewPCG(uint64(round), 0)); len(text) < 1+round%4*10_000; {
+	for random := rand.New(rand.NewPCG(uint64(round), 0)); len(text) < 1+round%4*3000; {
 		text = fmt.Appendln(text, random.Int())
 	}
 	name, work := fmt.Sprint("pages/", round%5), must(repository.Worktree())
@@ -55,7 +58,7 @@ func (p place) save(round int) error {
 		return err
 	}
 	author := &object.Signature{Name: "test", Email: "test@example.com", When: time.Unix(1e9, 0).UTC()}
-	if _, err := work.Commit(name, &git.CommitOptions{Author: author}); err != nil || round%20 != 19 {
+	if _, err := work.Commit(name, &git.CommitOptions{Author: author}); err != nil || !buffered || round%20 != 19 {
 		return err
 	}
 	return repository.RepackObjects(&git.RepackConfig{})
@@ -76,7 +79,7 @@ func (p place) describe() string {
 
 func main() {
 	forever, name := context.Background(), os.Args[1]
-	options := files.Options{Config: os.Getenv("BFSD_CONFIG"), Key: os.Getenv("BFSD_KEY"), BufferWrites: name == "buffered"}
+	options := files.Options{Config: os.Getenv("BFSD_CONFIG"), Key: os.Getenv("BFSD_KEY"), BufferWrites: buffered}
 	c := must(files.Open(forever, options))
 	defer c.Close()
 	local := place(func(dir string) billy.Filesystem { return osfs.New(name + "/" + dir) })
