@@ -44,12 +44,13 @@ func (a *abandoned) add(s *slot) {
 
 // Barrier returns when no change can execute any more whose call has failed before, or that an
 // earlier process with the client's key has left behind. So none of them can undo a change that
-// begins afterwards.
+// begins afterwards. That holds whatever the clocks show, if the earlier process had passed a barrier.
 //
 // The first barrier has the group order an empty request in each slot, after the call that is using
 // it. From then on a failed change is followed by such a request at once, and a barrier only waits
 // for those. They go on after ctx has ended.
 func (c *Client) Barrier(ctx context.Context) error {
+	c.adoptReachRule()
 	if err := c.learnNumber(ctx); err != nil {
 		return fmt.Errorf("ending abandoned changes: %w", err)
 	}

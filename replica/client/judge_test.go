@@ -36,7 +36,7 @@ func TestRepliesAreJudged(t *testing.T) {
 			c.counters.Replicas = make([]ReplicaStats, 4)
 			numbers, _ := wire.NumbersOf(0)
 			s := newSlot(0, c, 0, numbers, machineTime{})
-			if err := s.begin(c, tt.read, 0); err != nil {
+			if err := s.begin(c, tt.read, 0, numberLimit{}); err != nil {
 				t.Fatal(err)
 			}
 			s.number = 7
@@ -48,7 +48,7 @@ func TestRepliesAreJudged(t *testing.T) {
 			}
 			c.judge(s, reply(0, 7, right, 2, !tt.read, tt.read), new(Outcome))
 			if late {
-				if err := s.begin(c, false, 0); err != nil { // the slot's next call has begun
+				if err := s.begin(c, false, 0, numberLimit{}); err != nil { // the slot's next call has begun
 					t.Fatal(err)
 				}
 				c.judgeLate(s, tt.last)

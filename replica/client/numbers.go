@@ -11,7 +11,7 @@ import (
 // the client, which stores nothing on disk. As in the paper (TOCS §4.2: "t is a timestamp"), a number is the time in
 // nanoseconds, or the last number plus one if the clock has not advanced. But clocks are set back, and machines without
 // a battery start in 1970. So before its first call a client asks the replicas for its last executed number, and
-// continues above it.
+// continues above it, and above the changes that may still be in flight (reach.go).
 //
 // The replies are not ordered and may come from different states. A number is accepted as the last one if f+1 replies
 // report it or a higher one, so that f liars cannot exhaust the numbers, and if 2f+1 replies report it or a lower one,
@@ -60,16 +60,14 @@ func (c *Client) learnNumber(ctx context.Context) error {
 // beginAbove raises the numbers of all slots, and reports whether they are ahead of the time.
 func (c *Client) beginAbove(last uint64) (ahead bool) {
 	numbers := c.slots[0].numbers
+	earlier := reachOf(last, numbers)
+	c.reach.earlier.Store(earlier)
 	now := numbers.At(c.cfg.Time.Now().UnixNano())
-	if last < now {
-		return false // the clock is ahead of the last number
+	if last < now && !c.reach.applies.Load() {
+		return false // commands in quick succession must not drive the numbers ahead
 	}
-	// Requests of the previous run may still be in flight: the group may have had no quorum for a while.
-	margin := numbers.At(int64(2*patience*tooLong)) - numbers.At(int64(patience*tooLong))
-	c.cfg.Log.Warn("this machine's clock is behind the client's last request number: numbers continue from there",
-		"client", c.cfg.ID, "last", last, "clock", now)
-	c.eachSlot(func(s *slot) { s.number = max(s.number, min(last, numbers.Last()-margin)+margin) })
-	return true
+	c.passEarlierChanges()
+	return earlier >= now
 }
 
 var errEpochOver = errors.New("the client has left the epoch")
@@ -77,7 +75,7 @@ var errEpochOver = errors.New("the client has left the epoch")
 // askNumber queries all replicas until the replies suffice.
 func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err error) {
 	a := call{Operation: Operation{Op: wire.LastNumberQuestion()}, client: c, slot: s}
-	if err := s.begin(c, true, 0); err != nil {
+	if err := s.begin(c, true, 0, numberLimit{}); err != nil {
 		return 0, err
 	}
 	s.mu.Lock()
@@ -91,7 +89,7 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 	}
 	frame := r.Frame()
 	wait := c.latency.timeout()
-	for asked := 1; ; asked++ {
+	for {
 		a.awaitReplies(wait)
 		a.sendAll(frame)
 		for late := false; !late || c.over(); {
@@ -102,7 +100,7 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 				return 0, err
 			}
 			late = !c.cfg.Time.Now().Before(a.repeat)
-			if last, ok := s.lastNumber(c.f, late && asked >= patience); ok {
+			if last, ok := s.lastNumber(c.f); ok {
 				return last, nil
 			}
 		}
@@ -113,8 +111,8 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 }
 
 // lastNumber evaluates the replies so far. ok is false if more are needed. During an upgrade, some replicas do not know the query. Then
-// there may be no proof, and once the replies to several questions are late, any 2f+1 suffice.
-func (s *slot) lastNumber(f int, late bool) (last uint64, ok bool) {
+// there may be no proof, and the replies of all must do. Fewer could be those of a liar and of a replica that lags.
+func (s *slot) lastNumber(f int) (last uint64, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var said []uint64
@@ -131,7 +129,7 @@ func (s *slot) lastNumber(f int, late bool) (last uint64, ok bool) {
 	n := 3*f + 1
 	all := len(said)+others == n
 	hopeless := n-others <= f // too few could report a number to prove one
-	return last, ok || all || hopeless || late && others > 0 && len(said)+others > 2*f
+	return last, ok || all || hopeless
 }
 
 // judgeNumber returns the largest number that f+1 replicas report or exceed, and whether it is proven to be the last.

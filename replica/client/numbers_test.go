@@ -168,8 +168,8 @@ func TestLateAnswersToAnEarlierProcessesReadsEndNoCall(t *testing.T) {
 	})
 }
 
-// A liar says that it does not know the question for the last number. One replica lags and another is late, both for less than a quarter
-// of a second. The client must not take the number of the one that lags: the clock was set back.
+// A liar says that it does not know the question for the last number. One replica lags and another is late, both for 20
+// seconds. The client must not take the number of the one that lags: the clock was set back.
 func TestALiarCannotMakeTheClientUseNumbersAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
@@ -177,7 +177,7 @@ func TestALiarCannotMakeTheClientUseNumbersAgain(t *testing.T) {
 		start := time.Now()
 		g.mu.Lock()
 		g.number = func(at wire.ReplicaID) []byte {
-			early := time.Since(start) < 200*time.Millisecond
+			early := time.Since(start) < 20*time.Second
 			switch {
 			case at == 0:
 				return []byte("what?")
@@ -197,7 +197,7 @@ func TestALiarCannotMakeTheClientUseNumbersAgain(t *testing.T) {
 	})
 }
 
-// The group had no quorum for half a minute when a process ended, and the clock was set back. A request of that process is executed after
+// The group had no quorum for some seconds when a process ended, and the clock was set back. A request of that process is executed after
 // the next one has begun. It must not overtake a call.
 func TestRequestsOfAnOutageDoNotOvertakeTheNextProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -206,7 +206,7 @@ func TestRequestsOfAnOutageDoNotOvertakeTheNextProcess(t *testing.T) {
 		c := g.connect(nil)
 		mustInvoke(t, c, "first", false)
 		g.change(func() {
-			if late := last + uint64(30*time.Second); late > g.last[0].number { // replicas execute no lower ones
+			if late := last + uint64(reachTime); late > g.last[0].number { // replicas execute no lower ones
 				g.last[0] = executed{late, []byte("late")}
 			}
 		})

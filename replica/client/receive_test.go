@@ -63,7 +63,7 @@ func FuzzReceive(f *testing.F) {
 	g := newGroup(f, 4)
 	c := g.connect(func(c *Config) { c.Send = func(wire.Principal, []byte) bool { return true } })
 	s := c.slots[0]
-	if err := s.begin(c.members.Load(), true, 1); err != nil {
+	if err := s.begin(c.members.Load(), true, 1, numberLimit{}); err != nil {
 		f.Fatal(err)
 	}
 	for _, r := range []*wire.Reply{

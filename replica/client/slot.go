@@ -82,13 +82,20 @@ func (s *slot) repeat(in *membership, replier wire.ReplicaID) bool {
 // Numbers follow the clock and stay above those used before (numbers.go). Each of the client's keys has its own range
 // of numbers (wire.Numbers); later keys have higher ones. No number serves twice: the replicas would answer the second
 // call with the result of the first.
-func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) error {
+func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID, limit numberLimit) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if max(s.number, s.passed) >= s.numbers.Last() {
 		return ErrNumbersUsedUp
 	}
-	s.number = s.next()
+	number := s.next()
+	if limit.highest != 0 && number > limit.highest {
+		number = limit.highest - s.jitter(s.time.Now().UnixNano())
+		if !limit.mayLag || number <= max(s.number, s.passed) {
+			return errOutOfReach
+		}
+	}
+	s.number = number
 	if s.in != in.id {
 		s.enter(in)
 	}
@@ -105,15 +112,20 @@ func (s *slot) begin(in *membership, readOnly bool, replier wire.ReplicaID) erro
 
 // next returns a number above all that the slot has used or passed, if there is one. The caller holds mu.
 //
-// Numbers that are far ahead of the clock still depend on it. If they only counted, a machine that
+// Numbers that are ahead of the clock still depend on it. If they only counted, a machine that
 // returns to a snapshot would use the same ones again, and get the results of other calls.
 func (s *slot) next() uint64 {
-	const stepMax = 100 * time.Microsecond // less than a call takes, so the clock catches up
 	now, number := s.time.Now().UnixNano(), max(s.number, s.passed)+1
-	if number > s.numbers.At(now+int64(time.Second)) {
-		number += s.numbers.At(now%int64(stepMax)) - s.numbers.At(0)
+	if number > s.numbers.At(now+int64(time.Millisecond)) {
+		number += s.jitter(now)
 	}
 	return min(max(number, s.numbers.At(now)), s.numbers.Last())
+}
+
+// jitter returns a small difference of numbers that depends on the time in nanoseconds.
+func (s *slot) jitter(now int64) uint64 {
+	const stepMax = 100 * time.Microsecond // less than a call takes, so the clock catches up
+	return s.numbers.At(now%int64(stepMax)) - s.numbers.At(0)
 }
 
 // end closes the call. It returns a result that arrived at the last moment, otherwise false.
