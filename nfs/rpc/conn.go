@@ -32,7 +32,8 @@ var (
 type conn struct {
 	srv    *Server
 	nc     net.Conn
-	id     ConnID
+	id     ConnID  // final from the first call on
+	series *series // nil before the first call; guarded by runTable.mu
 	peer   netip.Addr
 	local  netip.Addr
 	holder atomic.Pointer[Holder] // nil without a valid certificate
@@ -108,8 +109,12 @@ func (c *conn) run(t *task) {
 	c.countEnd(err)
 	op, network := errors.AsType[*net.OpError](err)
 	network = network && op.Op != "local error" // crypto/tls has found a damaged record
+	closed := errors.Is(err, io.EOF)
+	if !closed {
+		c.srv.runs.leave(c, false)
+	}
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, errStopped), errors.Is(err, os.ErrDeadlineExceeded):
+	case closed, errors.Is(err, errStopped), errors.Is(err, os.ErrDeadlineExceeded):
 	case errors.Is(err, errHandshake):
 		c.failHandshake(err)
 	case errors.Is(err, io.ErrUnexpectedEOF), network:
@@ -118,7 +123,9 @@ func (c *conn) run(t *task) {
 		c.srv.complaints.warn(c.srv.log, "closed a connection: malformed rpc", "peer", c.nc.RemoteAddr(), "err", err)
 	}
 	c.handlers.Wait() // the peer may still read, even if it has half-closed
-	if !errors.Is(err, io.EOF) {
+	if closed {
+		c.srv.runs.leave(c, true)
+	} else {
 		c.linger()
 	}
 	c.kill()
@@ -260,6 +267,9 @@ func (c *conn) read(t *task) error {
 			}
 		}
 		call.Peer, call.Holder = c.caller()
+		if !c.origins.any { // only the reading goroutine changes it
+			c.srv.runs.join(c, call)
+		}
 		call.Local, call.TLS, call.Origin = c.local, c.sealed != nil, c.origin(call.XID, offset)
 		if err := c.authorize(t); err != nil {
 			return err

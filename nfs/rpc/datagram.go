@@ -50,6 +50,7 @@ func (s *Server) ServePacket(pc *net.UDPConn) error {
 		case s.datagrams <- struct{}{}:
 			call, deny, err := parseCall(record.B)
 			call.Peer, call.Local, call.Datagram = from.peer.Addr().Unmap(), from.local.Unmap(), true
+			call.Origin.Conn.setPort(from.peer.Port())
 			var may rights
 			if err == nil && deny == nil {
 				may, err = s.rightsOf(netip.AddrPortFrom(call.Peer, from.peer.Port()), netip.AddrPortFrom(call.Local, socket.port), nil)

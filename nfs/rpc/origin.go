@@ -11,7 +11,7 @@ import (
 // Origin tells how a call arrived. It distinguishes a retransmission from a new call with the same bytes, and an old call in the
 // socket of a server that was frozen from a new one.
 type Origin struct {
-	Conn  ConnID // the connection; zero for datagrams
+	Conn  ConnID // the connection; only the port for datagrams
 	First uint32 // transaction id of the first call on the connection
 	Past  bool   // the client's system had received the reply to that first call
 	Mark  uint64 // the last mark set before the call was sent (Server.Mark), or 0
@@ -24,15 +24,24 @@ type Origin struct {
 }
 
 // ConnID identifies a connection: random bytes, unique among servers and unknown to the peer, then the peer's port.
+// A connection may take the last random bytes from an earlier one (runs.go).
 type ConnID [16]byte
+
+// Offsets in a ConnID. fsop.Conn has the same.
+const (
+	seriesAt = 8
+	runAt    = 12
+	portAt   = 14
+)
+
+// Port returns the peer's port.
+func (id ConnID) Port() uint16 { return binary.BigEndian.Uint16(id[portAt:]) }
+
+func (id *ConnID) setPort(port uint16) { binary.BigEndian.PutUint16(id[portAt:], port) }
 
 func newConnID(nc net.Conn) (id ConnID) {
 	_, _ = rand.Read(id[:]) // never fails
-	port := 0
-	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
-		port = a.Port
-	}
-	binary.BigEndian.PutUint16(id[len(id)-2:], uint16(port))
+	id.setPort(addrPortOf(nc.RemoteAddr()).Port())
 	return id
 }
 

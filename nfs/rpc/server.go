@@ -112,6 +112,7 @@ type Server struct {
 	small      atomic.Int64        // taken by small reservations
 	events     [eventEnd]atomic.Uint64
 	workers    workers
+	runs       runTable
 	datagrams  chan struct{} // one element for each call by UDP in flight
 	complaints complaints
 	denials    *denials.Log

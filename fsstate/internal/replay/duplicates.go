@@ -159,20 +159,23 @@ func parseDupAnswer(b []byte) (hash tree.Key, a dupAnswer, ok bool) {
 
 // retransmitted reports whether a new call with the same bytes as the answered one is its
 // retransmission. Otherwise it is another call, of a restarted client.
-func (a *dupAnswer) retransmitted(xid uint32, again *fsop.Arrival, now fsop.Time) bool {
+func (a *dupAnswer) retransmitted(xid uint32, again *fsop.Arrival, rules fsop.Rules, now fsop.Time) bool {
 	age := now - a.at
 	switch first := a.arrival; {
 	case first == nil || again == nil:
 		return age <= DupWindow
 	case first.Conn == again.Conn:
 		return true
+	case rules >= fsop.RulesRuns && again.Client.Name == "" && again.Conn.LaterRunThan(first.Conn):
+		// A session has sequence numbers of its own, which a restarted client does not repeat.
+		return false
 	case first.Past && first.First == again.First:
 		// Both connections began with the same call, and the client had received its answer the
 		// first time, so it has restarted.
 		return false
 	case first.First == xid && again.First == xid && first.Conn.Port() != again.Conn.Port():
-		// This call was the first on both connections: a retransmission, or a restarted client.
-		// Linux keeps its port when it reconnects.
+		// This call was the first on both connections: a retransmission, or a restarted client
+		// whose last end this front end has not seen. Linux keeps its port when it reconnects.
 		return age <= DupWindow
 	default:
 		return age <= dupWait
