@@ -46,7 +46,7 @@ func (r *readAhead) next(offset int64, count int) (from int64, due bool) {
 	return from, true
 }
 
-// fetchAhead brings the next piece into the cache for a program that reads a large file in small
+// fetchAhead brings the next piece into the cache for a program that reads a file in small
 // steps. Outside snapshots it drops the result, so each read is still answered under a read lease or
 // by the replicas.
 func (f *file) fetchAhead(offset int64, count int) {
