@@ -119,7 +119,10 @@ func TestAnActionIsDoneWhollyOrNotAtAllWheneverItsContextEnds(t *testing.T) {
 			if err := commit(m.with(ctx), m.with(ctx), limit.String()); err != nil {
 				expect(t, err, context.DeadlineExceeded)
 				refused++
-			} else if want = limit.String(); ctx.Err() != nil {
+			} else {
+				want = limit.String()
+			}
+			if want == limit.String() && ctx.Err() != nil {
 				late++
 			}
 			for _, name := range []string{"page", "object", "branch"} {

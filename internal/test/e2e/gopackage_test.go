@@ -178,7 +178,8 @@ go build -mod=mod -ldflags=-s -o wiki .`)
 
 	harness.StartUp(s, dir)
 	o.addKey(s, dir)
-	out := kit.Output(t, o.prepare(s.Program(t.Context(), "sh", "-euc", "./example; ./example; ./wiki direct; ./wiki buffered")))
+	script := fmt.Sprintf("./example; ./example; ./wiki direct %d; ./wiki buffered %[1]d", tier.Seed(t, 1))
+	out := kit.Output(t, o.prepare(s.Program(t.Context(), "sh", "-euc", script)))
 	if commits := strings.Fields(out); len(commits) != 2 || commits[0] == commits[1] {
 		t.Errorf("two runs of the page's program print %q", out)
 	}

@@ -1,5 +1,6 @@
 // This program keeps a wiki with go-git, in the cluster and in a local directory. In the cluster,
 // each request's context ends at a random moment. Both must have the same commits and files.
+// Its arguments are "direct" or "buffered", and a seed.
 package main
 
 import (
@@ -10,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -94,8 +96,9 @@ func main() {
 		must(0, p.save(0))
 	}
 	usual, late := time.Since(began), 0
+	random := rand.New(rand.NewPCG(must(strconv.ParseUint(os.Args[2], 10, 64)), 0))
 	for round := 1; round < 60; round++ {
-		ctx, cancel := context.WithTimeout(forever, rand.N(usual>>(round%6)))
+		ctx, cancel := context.WithTimeout(forever, time.Duration(random.Int64N(int64(usual>>(round%6)))))
 		err := cluster(ctx).save(round)
 		switch {
 		case err == nil:
