@@ -20,6 +20,9 @@ const Settings Object = 0
 // time for which a client that has crashed delays the others.
 const Term = 500 * time.Millisecond
 
+// Renewed is how often a client that reads asks for a lease.
+const Renewed = Term / questions
+
 // kept returns how long a replica honours a lease, from the moment when it gave it. The tenth more
 // allows for monotonic clocks that run at different rates.
 func kept(term int64) int64 { return term + term/10 }

@@ -1,0 +1,175 @@
+package fsclient_test
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"bfsd/fsstate"
+	"bfsd/internal/base/onecall"
+	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/lease"
+	"bfsd/internal/test/simnet"
+	"bfsd/internal/test/tier"
+	"bfsd/internal/test/world"
+	"bfsd/replica/client"
+)
+
+// guest is a virtual machine with a gateway's backend, which has a file in its cache.
+type guest struct {
+	*fsclient.Follower
+	t       *testing.T
+	w       *world.World
+	machine *simnet.Machine
+	other   *fsclient.Follower // on another machine
+	root    fsstate.Handle
+	file    fsstate.Handle
+
+	began   time.Time
+	trusted atomic.Bool  // its clock claims to be complete
+	missed  atomic.Int64 // the time for which that clock has stood still
+}
+
+func (g *guest) Now() int64     { return int64(time.Since(g.began)) - g.missed.Load() }
+func (g *guest) Complete() bool { return g.trusted.Load() }
+
+// roundTrip is that of all lines in an even world.
+const roundTrip = 2 * time.Millisecond
+
+func inAGuest(t *testing.T, test func(*guest)) {
+	tier.Slow(t)
+	even := backends
+	even.Even = true
+	world.Run(t, even, func(t *testing.T, w *world.World) {
+		time.Sleep(2 * time.Second) // simulated: the first votes of a new cluster recall the read leases
+		g := &guest{t: t, w: w, machine: w.Net.Machine("192.0.2.200"), other: fsclient.Uncached(w.Client("b")), began: time.Now()}
+		id := w.Identity("a")
+		c, err := client.DialWith(w.Cluster, w.Keyring(id), client.DialOptions{
+			Log: slog.New(slog.DiscardHandler), Network: g.machine.Start().Dial, Clock: g,
+		})
+		w.Must(err)
+		defer c.Close()
+		g.Follower = fsclient.Follow(c, fsstate.FrontEnd(id.Principal.ID))
+		g.root = call[*fsstate.LookupResult](w.Context(), t, g, &fsstate.Resolve{Path: "/"}).Object
+		g.file = call[*fsstate.CreateResult](w.Context(), t, g.other, &fsstate.Create{Dir: g.root, Name: "file"}).Object
+		g.otherWrites("old")
+		follows(w.Context(), t, g.Follower, g.file)
+		g.read(w.Context())
+		test(g)
+	})
+}
+
+func (g *guest) otherWrites(text string) {
+	call[*fsstate.WriteResult](g.w.Context(), g.t, g.other, &fsstate.Write{Object: g.file, Data: []byte(text)})
+}
+
+func (g *guest) read(ctx context.Context) string {
+	return string(call[*fsstate.ReadResult](ctx, g.t, g, &fsstate.Read{Object: g.file, Count: 100}).Data)
+}
+
+func (g *guest) cut(cut bool) {
+	for _, r := range g.w.Replicas {
+		g.w.Net.Set(r.Machine, g.machine, func(l *simnet.Line) { l.Cut = cut })
+	}
+}
+
+// pause stops the guest's clock while another machine changes the file. The network comes back a second after the guest.
+func (g *guest) pause() {
+	g.cut(true)
+	stopped := time.Now()
+	g.otherWrites("new")
+	g.missed.Add(int64(time.Since(stopped)))
+	time.AfterFunc(time.Second, func() { g.cut(false) })
+}
+
+func TestAPausedMachineReadsNothingOld(t *testing.T) {
+	for trusted, want := range map[bool]string{false: "new", true: "old"} { // a clock that lies shows that the pause can do harm
+		inAGuest(t, func(g *guest) {
+			g.trusted.Store(trusted)
+			g.pause()
+			if got := g.read(g.w.Context()); got != want {
+				t.Errorf("after a pause, with a clock that claims to be complete (%t), the file has %q, want %q", trusted, got, want)
+			}
+		})
+	}
+}
+
+// A call that has seen a state after the pause must not go back to its cache of before.
+func TestACallThatIsPausedDoesNotGoBack(t *testing.T) {
+	for name, args := range map[string]func(*guest) fsstate.Args{
+		"read":   func(g *guest) fsstate.Args { return &fsstate.StatFS{Object: g.root} },
+		"change": func(g *guest) fsstate.Args { return &fsstate.Mkdir{Dir: g.root, Name: "dir"} },
+	} {
+		inAGuest(t, func(g *guest) {
+			ctx := onecall.Begin(g.w.Context())
+			g.read(ctx)
+			call[fsstate.Result](ctx, g.t, g, args(g))
+			g.pause()
+			if got := g.read(ctx); got != "new" {
+				t.Errorf("after a %s by the replicas, the call reads %q", name, got)
+			}
+		})
+	}
+}
+
+// A guest that cannot notice pauses keeps its cache. A call costs it one round trip, or two if others have just asked.
+func TestAGuestConfirmsEachCallOnce(t *testing.T) {
+	for _, c := range []struct {
+		users, dead int
+		trips       time.Duration
+	}{{1, 0, 1}, {1, 1, 1}, {30, 0, 2}, {30, 1, 2}} {
+		inAGuest(t, func(g *guest) {
+			for _, r := range g.w.Replicas[4-c.dead:] {
+				r.Kill()
+			}
+			asked := g.Sent()
+			var users sync.WaitGroup
+			for user := range c.users {
+				users.Go(func() {
+					time.Sleep(time.Duration(user) * roundTrip / 7) // simulated
+					for began := time.Now(); time.Since(began) < lease.Term*5/4; {
+						ctx, called := onecall.Begin(g.w.Context()), time.Now()
+						for range 2 {
+							g.read(ctx)
+						}
+						if took := time.Since(called); took < roundTrip || took > c.trips*roundTrip*5/4 {
+							t.Errorf("%+v: a call took %v, and a round trip %v", c, took, roundTrip)
+							return
+						}
+					}
+				})
+			}
+			users.Wait()
+			if sent := g.Sent() - asked; sent > 0 {
+				t.Errorf("%+v: the replicas got %d reads", c, sent)
+			}
+		})
+	}
+}
+
+// Replicas ignore a question while they wait for the answer to a recall. A read must not wait for the next renewal then.
+func TestARecallDoesNotStallAGuest(t *testing.T) {
+	inAGuest(t, func(g *guest) {
+		ctx := g.w.Context()
+		for round := range 16 {
+			shared := call[*fsstate.CreateResult](ctx, g.t, g.other, &fsstate.Mkdir{Dir: g.root, Name: string(rune('a' + round))}).Object
+			follows(ctx, g.t, g.Follower, shared)
+			var writer sync.WaitGroup
+			writer.Go(func() {
+				time.Sleep(time.Duration(round) * roundTrip / 16) // simulated
+				call[*fsstate.CreateResult](ctx, g.t, g.other, &fsstate.Create{Dir: shared, Name: "new"})
+			})
+			for range 6 {
+				began := time.Now()
+				g.read(ctx)
+				if took := time.Since(began); took > 5*roundTrip {
+					t.Errorf("round %d: a read took %v", round, took)
+				}
+			}
+			writer.Wait()
+		}
+	})
+}
