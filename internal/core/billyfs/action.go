@@ -21,6 +21,7 @@ const gracePeriod = 30 * time.Second
 type action struct {
 	context.Context
 	request context.Context
+	detach  func() bool // makes the request forget it
 
 	changes   atomic.Int64 // begun, and not known to have been refused
 	writers   atomic.Int64 // files that are open for writing
@@ -39,7 +40,7 @@ func (a *action) Err() error {
 // actionTable has the actions that have tried to change something, until they end.
 type actionTable struct {
 	mu     sync.Mutex
-	byDone map[<-chan struct{}]*action
+	byDone map[<-chan struct{}]*action // nil once the mount is closed
 }
 
 func (t *actionTable) find(request context.Context) *action {
@@ -51,27 +52,38 @@ func (t *actionTable) find(request context.Context) *action {
 func (t *actionTable) findOrAdd(request context.Context, grace time.Duration) *action {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if a := t.byDone[request.Done()]; a != nil {
+	done := request.Done() // only now: web frameworks use their contexts again
+	if a := t.byDone[done]; a != nil {
 		return a
 	}
 	a := &action{Context: request, request: request}
-	if request.Done() == nil || request.Err() != nil {
+	if done == nil || request.Err() != nil || t.byDone == nil {
 		return a // it never ends, or has ended
 	}
 	ctx, end := context.WithCancel(context.WithoutCancel(request))
 	a.Context = ctx
-	t.byDone[request.Done()] = a
-	context.AfterFunc(request, func() {
+	t.byDone[done] = a
+	a.detach = context.AfterFunc(request, func() {
 		time.AfterFunc(grace*2/3, func() { a.opensEnd.Store(true) })
 		time.AfterFunc(grace*5/6, func() { a.writesEnd.Store(true) })
 		time.AfterFunc(grace, func() {
 			end()
 			t.mu.Lock()
 			defer t.mu.Unlock()
-			delete(t.byDone, request.Done())
+			delete(t.byDone, done)
 		})
 	})
 	return a
+}
+
+// close keeps contexts that outlast the mount from holding it in memory.
+func (t *actionTable) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, a := range t.byDone {
+		a.detach()
+	}
+	t.byDone = nil
 }
 
 // ctx returns the context for a call that begins now. The reads of an action go on with it, since

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/go-git/go-billy/v5/util"
 
@@ -214,5 +216,49 @@ func TestReadersOutlastTheirContextOnlyWhileTheyMayFeedAFile(t *testing.T) {
 		expectText(t, m.other, "copy", "text")
 		expect(t, second(source.Stat()), context.Canceled)
 		expect(t, second(reader.Open("x")), context.Canceled)
+	})
+}
+
+// A program may connect again and again with its main context. A mount holds a whole cache.
+func TestAContextDoesNotKeepAClosedMount(t *testing.T) {
+	backend := nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777}), time.Now)
+	var closed weak.Pointer[Mount]
+	ctx := t.Context()
+	func() {
+		m := must(New(ctx, ctx, backend, "/", "test", slog.New(slog.DiscardHandler)))
+		files := m.As(ctx, fsop.Cred{}, 0)
+		kit.Must(t, files.MkdirAll("d", 0o777), m.Close())
+		expect(t, second(files.Create("late")), fs.ErrClosed)
+		closed = weak.Make(m)
+	}()
+	for range 100 { // goroutines that are ending may still refer to it
+		runtime.GC()
+		if closed.Value() == nil {
+			return
+		}
+	}
+	t.Error("the mount is still in memory")
+}
+
+// pooled is a context that a web framework such as Gin uses again for a later request.
+type pooled struct {
+	atomic.Pointer[context.Context]
+}
+
+func (p *pooled) Deadline() (time.Time, bool) { return (*p.Load()).Deadline() }
+func (p *pooled) Done() <-chan struct{}       { return (*p.Load()).Done() }
+func (p *pooled) Err() error                  { return (*p.Load()).Err() }
+func (p *pooled) Value(key any) any           { return (*p.Load()).Value(key) }
+
+func TestTheEndOfAnActionSparesTheNextUseOfItsContext(t *testing.T) {
+	withRemote(t, false, func(t *testing.T, m remoteMount) {
+		request := new(pooled)
+		request.Store(new(kit.Within(t, time.Second)))
+		kit.Must(t, m.with(request).MkdirAll("first", 0o777))
+		time.Sleep(gracePeriod)
+		request.Store(new(kit.Within(t, 2*time.Second)))
+		x := must(m.with(request).Create("x"))
+		time.Sleep(3 * time.Second)
+		kit.Must(t, second(io.WriteString(x, "text")), x.Close())
 	})
 }

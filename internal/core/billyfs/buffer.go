@@ -19,7 +19,7 @@ import (
 // A flush runs in a goroutine with the user, lock and context of the file that wrote, and whoever
 // waits for it may give up. If it fails, that file fails until it is closed.
 //
-// Mount.mu guards Mount.dirty, Mount.buffered, Mount.lost and the fields of a writeBuffer.
+// Mount.mu guards Mount.dirty, Mount.buffered, Mount.lost, Mount.closing and the fields of a writeBuffer.
 
 const (
 	bufferedMax = 64 << 20 // bytes in all buffers of a mount; further writes are not buffered
@@ -64,7 +64,10 @@ func (f *file) addToBuffer(p []byte) bool {
 	m := f.fs.mount
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if f.closing.Load() || m.lost[f] != nil || len(p) >= fsop.IOMax || m.buffered+len(p) > bufferedMax {
+	if m.closing || f.closing.Load() || m.lost[f] != nil {
+		return false
+	}
+	if f.flag&os.O_SYNC != 0 || len(p) >= fsop.IOMax || m.buffered+len(p) > bufferedMax {
 		return false
 	}
 	var offset int64
@@ -162,6 +165,21 @@ func (f *file) flush() error {
 	return f.lostWrite()
 }
 
+// flushForUnlock lets the lock's next holder see the writes of all the inode's open files. Like the
+// release, it waits a little even if this file's context has ended.
+func (f *file) flushForUnlock() error {
+	if f.holder.Load() == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	b, _ := f.fs.mount.bufferOf(f.handle)
+	if b.flush(ctx) == nil {
+		return nil
+	}
+	return b.flush(f.fs.ctx())
+}
+
 // flushLast is flush for Close, which need not wait for other files' writes.
 func (f *file) flushLast() error {
 	m := f.fs.mount
@@ -176,8 +194,16 @@ func (f *file) flushLast() error {
 	return err
 }
 
-// Sync returns when the file's writes are durable. Without Mount.BufferWrites they always are.
-func (f *file) Sync() error { return f.inTurn("sync", true, f.flush) }
+// Sync returns when the writes of all the inode's open files are durable. Without Mount.BufferWrites
+// they always are.
+func (f *file) Sync() error {
+	return f.inTurn("sync", true, func() error {
+		if err := f.flush(); err != nil {
+			return err
+		}
+		return f.fs.mount.lostWrite(f.handle)
+	})
+}
 
 func (f *file) lostWrite() error {
 	f.fs.mount.mu.Lock()
@@ -201,6 +227,9 @@ func (m *Mount) lostWrite(h fsop.Handle) error {
 func (m *Mount) flushAll() error {
 	ctx, cancel := context.WithTimeout(context.Background(), gracePeriod)
 	defer cancel()
+	m.mu.Lock()
+	m.closing = true
+	m.mu.Unlock()
 	buffers := m.buffers()
 	for _, b := range buffers {
 		b.startFlush()

@@ -150,3 +150,55 @@ func TestBuffersHaveALimit(t *testing.T) {
 		}
 	})
 }
+
+func TestAFileWithOSyncIsNotBuffered(t *testing.T) {
+	withRemote(t, true, func(t *testing.T, m remoteMount) {
+		plain, synced := must(m.patient.Create("x")), must(m.patient.OpenFile("x", os.O_WRONLY|os.O_SYNC, 0))
+		kit.Must(t, second(io.WriteString(plain, "older")), second(io.WriteString(synced, "new")))
+		expectText(t, m.other, "x", "newer")
+	})
+}
+
+func TestClosingALockSendsTheWritesOfOtherOpenFiles(t *testing.T) {
+	withRemote(t, true, func(t *testing.T, m remoteMount) {
+		writer := must(m.patient.Create("x"))
+		ctx, cancel := context.WithCancel(t.Context())
+		lock := must(m.with(ctx).OpenFile("x", os.O_RDWR, 0))
+		kit.Must(t, lock.Lock(), second(io.WriteString(writer, "text")))
+		kit.Must(t, lock.Close())
+		expectText(t, m.other, "x", "text")
+
+		lock = must(m.with(ctx).OpenFile("x", os.O_RDWR, 0))
+		kit.Must(t, lock.Lock(), second(io.WriteString(writer, ", more")))
+		cancel()
+		m.remote.failFor(time.Second)
+		kit.Must(t, lock.Unlock())
+		expectText(t, m.other, "x", "text, more")
+	})
+}
+
+func TestSyncReportsTheLostWritesOfOtherOpenFiles(t *testing.T) {
+	withRemote(t, true, func(t *testing.T, m remoteMount) {
+		writer, syncer := must(m.patient.Create("x")).(*file), must(m.patient.Open("x")).(*file)
+		kit.Must(t, writer.Lock(), second(io.WriteString(writer, "text")), m.release(t.Context(), *writer.holder.Load()))
+		expect(t, syncer.Sync(), syscall.ENOLCK)
+	})
+}
+
+func TestAWriteDuringTheEndOfAMountIsStoredOrFails(t *testing.T) {
+	withRemote(t, true, func(t *testing.T, m remoteMount) {
+		x, y := must(m.patient.Create("x")), must(m.patient.Create("y"))
+		must(io.WriteString(x, "early"))
+		m.remote.failFor(2 * time.Second)
+		written := make(chan int)
+		time.AfterFunc(time.Second, func() {
+			n, _ := io.WriteString(y, "late")
+			written <- n
+		})
+		kit.Must(t, m.Close())
+		expectText(t, m.other, "x", "early")
+		if n := <-written; n > 0 {
+			expectText(t, m.other, "y", "late")
+		}
+	})
+}

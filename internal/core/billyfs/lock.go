@@ -89,7 +89,7 @@ func (f *file) Unlock() error {
 	if f.closed.Load() {
 		return pathError("unlock", f.name, fs.ErrClosed)
 	}
-	flushErr := f.flush()
+	flushErr := cmp.Or(f.flushForUnlock(), f.flush())
 	return pathError("unlock", f.name, cmp.Or(flushErr, f.unlock()))
 }
 
