@@ -8,6 +8,15 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
+// guestClock is that of a virtual machine.
+type guestClock struct {
+	now    int64
+	misses bool // pauses
+}
+
+func (c *guestClock) Now() int64     { return c.now }
+func (c *guestClock) Complete() bool { return !c.misses }
+
 func TestAListingAnswersForListsOnlyWhileItIsTheClientsNewestNews(t *testing.T) {
 	file := fsop.Handle{Ino: 2, Gen: 7}
 	op := func(args fsop.Args) *fsop.Op { return &fsop.Op{Machine: "desk", Args: args} }
@@ -35,10 +44,12 @@ func TestAListingAnswersForListsOnlyWhileItIsTheClientsNewestNews(t *testing.T) 
 		"another machine's listing":         func(l *listed) { list(l, "laptop", 0, time.Now()) },
 		"a listing that a change overtook":  func(l *listed) { overtaken(l, 0) },
 		"the same, and the change was lost": func(l *listed) { overtaken(l, 2*listedMax) },
-		"three seconds":                     func(*listed) { time.Sleep(listedFor) },
+		"three seconds":                     func(*listed) { time.Sleep(ListedFor) },
+		"a pause of the machine":            func(l *listed) { l.clock.(*guestClock).now += int64(ListedFor) },
+		"a time in which it may have stood": func(l *listed) { l.clock.(*guestClock).misses = true },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := new(listed)
+			l := &listed{clock: &guestClock{now: int64(time.Hour)}}
 			list(l, "desk", fsop.PageSize, time.Now())
 			if r, _ := l.answer(ask).(*fsop.GetACLResult); r == nil || r.ACLs.Access.Mode() != 0o640 {
 				t.Fatalf("the listing answers %+v", r)
