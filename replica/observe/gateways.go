@@ -8,6 +8,8 @@ type Gateway struct {
 	Local bool   `json:"local,omitempty"` // only its own machine reaches NFS
 	Open  bool   `json:"open,omitempty"`  // it is not Local, and the export policy admits every machine through it
 
+	ServesMachines bool `json:"serves_machines,omitempty"` // the export policy admits machines with certificates through it
+
 	KnowsEpochs bool   `json:"knows_epochs,omitempty"` // its release follows changes of the replicas
 	Refuses     string `json:"refuses,omitempty"`      // why it would not follow the planned change
 

@@ -76,13 +76,17 @@ func (x *examination) certificates(ctx context.Context, report Report) {
 	}
 	certified := report.certified(x.cluster.F())
 	addresses := report.NFSAddresses(x.cluster)
-	// Firewalls close the NFS ports that nobody mounts, so it asks only where TLS is in use.
+	gateways := report.gateways(x.cluster)
+	// It asks only where TLS is in use. Other front ends hang up and log that, or a firewall closes their ports.
 	maps.DeleteFunc(addresses, func(name, _ string) bool {
 		id, _ := x.cluster.FrontEnd(name)
-		serves := len(certified) > 0 && (!config.IsReplica(name) || report.Replicas[id].ServesMachines)
+		serves := slices.ContainsFunc(gateways, func(g gateway) bool { return g.name == name && g.ServesMachines })
+		if config.IsReplica(name) {
+			serves = len(certified) > 0 && report.Replicas[id].ServesMachines
+		}
 		return !serves && frontEnds[name] == nil
 	})
-	x.shown(ctx, addresses, len(certified) > 0, func(name string) bool { return config.IsReplica(name) || frontEnds[name] != nil })
+	x.shown(ctx, addresses, len(certified) > 0)
 	for _, name := range certified {
 		if chain := machines[name]; chain != nil {
 			x.expiry("machine "+name, chain, "Renew it with the same key, and repeat its bfsd machine add with the new --certificate. Afterwards it is refused, and loses what it has not written.")
@@ -99,9 +103,8 @@ func (x *examination) certificateFiles(member, dir string) {
 	}
 }
 
-// shown checks the certificates of the front ends at some addresses, by name. setUp reports
-// whether one is known to be set up for TLS: no status says which gateways serve machines.
-func (x *examination) shown(ctx context.Context, addresses map[string]string, hasMachines bool, setUp func(name string) bool) {
+// shown checks the certificates of the front ends at some addresses, by name.
+func (x *examination) shown(ctx context.Context, addresses map[string]string, hasMachines bool) {
 	names := slices.Sorted(maps.Keys(addresses))
 	chains, errs := make([][]*x509.Certificate, len(names)), make([]error, len(names))
 	var probes sync.WaitGroup
@@ -113,7 +116,6 @@ func (x *examination) shown(ctx context.Context, addresses map[string]string, ha
 		switch about := "TLS of " + name; {
 		case errs[i] == nil:
 			x.expiry(about, chains[i], renewAdvice)
-		case !setUp(name): // every front end without a certificate lets clients wait
 		case errors.Is(errs[i], io.EOF): // other checks report a front end that does not answer
 			x.find(Warning, about, "Look into its log. "+renewAdvice, "it hangs up when asked for TLS, as it does without a valid certificate or without ca.crt")
 		case errors.Is(errs[i], rpc.ErrNoTLS) && hasMachines:

@@ -183,6 +183,33 @@ func TestMachineAddRefusesCertificatesOfOthers(t *testing.T) {
 	}
 }
 
+// Every front end without a certificate hangs up, so only the export policy tells which one needs it.
+func TestDoctorAsksForTLSWhereMachinesMount(t *testing.T) {
+	tier.Long(t)
+	c := newHubCluster(t)
+	c.bfsd("machine add desk --export /")
+	c.gateway.Stop()
+	c.bfsd("gateway add plain --export /")
+	c.startGateway(hub + 1)
+	listed := regexp.MustCompile(fmt.Sprintf(`"id": *%d\b`, hub+1))
+	harness.Await(t, "the replicas to list the gateway", func() bool {
+		return len(listed.FindAllString(c.bfsd("status --json"), -1)) >= c.file().N()
+	}, c.gateway.Output.String)
+	found, _ := c.attempt("doctor --timeout 1m")
+	if log := c.gateway.Output.String(); strings.Contains(found, "TLS of plain") || strings.Contains(log, "TLS handshake") {
+		t.Errorf("nobody mounts this gateway with TLS:\n%s\n%s", found, log)
+	}
+
+	// With the operator's own authority, bfsd keeps no copy of the gateway's certificate.
+	own := filepath.Join(t.TempDir(), "own")
+	testcert.Authority(t).Issue(t, "own", time.Hour).Write(t, own)
+	c.bfsd("machine add own --export / --via plain --certificate", own+".crt")
+	found, _ = c.attempt("doctor --timeout 1m")
+	if !regexp.MustCompile(`(?m)^warning +TLS of plain.*without a valid certificate`).MatchString(found) {
+		t.Errorf("the machine's mounts wait, but doctor says:\n%s", found)
+	}
+}
+
 // The next start of the hub makes every mount wait.
 func TestDoctorNoticesUnusableTLSFiles(t *testing.T) {
 	tier.Check(t)
