@@ -19,7 +19,7 @@ import (
 
 func TestAGatewayAllocatesLittleForACall(t *testing.T) {
 	limitAllocations(t, gatewayCode, map[string]allocated{
-		"OPEN that creates": {72, 8500}, "WRITE": {48, 6_550}, "CLOSE": {21, 1500}, "OPEN": {28, 2150}, "GETATTR": {18, 1300},
+		"OPEN that creates": {72, 8500}, "WRITE": {48, 6500}, "CLOSE": {21, 1500}, "OPEN": {28, 2150}, "GETATTR": {18, 1300},
 	})
 }
 
