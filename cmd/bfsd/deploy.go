@@ -17,16 +17,13 @@ type deployCmd struct {
 	Members       []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
 	Config        string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	DryRun        bool          `help:"Check the hosts, and print the plan."`
-	User          string        `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
+	User          string        `name:"ssh-user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
 	Skip          []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
 	Program       []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
 	Yes           bool          `help:"Do not ask before an upgrade that may lock hosts out, before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
 	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
 	Restore       bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
 	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
-	Drop          []uint32      `hidden:"" placeholder:"ID" help:"Fails: use bfsd gateway remove."`
-	Force         bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
-	Overwrite     bool          `hidden:"" help:"Fails: use --replace-config, or bfsd gateway remove."`
 	Timeout       time.Duration `default:"5m" help:"How long a member that starts or catches up may make no progress, and this machine's files may take to respond (${default})."`
 	keyFlags
 }
@@ -42,18 +39,12 @@ Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deploy
 
 var errNoTimeout = exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))
 
-var errNoDropping = exit.With(exit.Usage, errors.New("--drop and its older forms, such as --force, are gone, because no cluster.toml revokes a client: "+
-	"use bfsd gateway remove NAME for that, and --replace-config to replace a host's changed file"))
-
 // examineTime covers the waits of doctor for replicas that do not answer.
 const examineTime = 30 * time.Second
 
 func (c deployCmd) Run(p *process) error {
 	if c.Timeout <= 0 {
 		return errNoTimeout
-	}
-	if len(c.Drop) > 0 || c.Force || c.Overwrite {
-		return errNoDropping
 	}
 	whole, err := rollout.Run(p.ctx, rollout.Options{
 		Config: c.Config, Members: c.Members, Skip: c.Skip, Programs: c.Program, User: c.User,

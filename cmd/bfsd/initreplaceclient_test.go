@@ -123,12 +123,3 @@ func TestOnlyAClientIsReplaced(t *testing.T) {
 		}
 	}
 }
-
-func TestDeployNamesTheSuccessorsOfItsFlagsThatRevoked(t *testing.T) {
-	for _, flag := range []string{"--drop=103", "--force", "--overwrite"} {
-		code, _, errs := cliRun(t, "deploy", "--config", filepath.Join(t.TempDir(), "cluster.toml"), flag)
-		if code != exit.Usage || !strings.Contains(errs, "bfsd gateway remove") {
-			t.Errorf("%s: exit code %d: %s", flag, code, errs)
-		}
-	}
-}
