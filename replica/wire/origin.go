@@ -7,6 +7,9 @@ type Origin struct {
 	Exact bool   // otherwise the history may have begun earlier
 }
 
+// OriginSince is the first version of the links (package transport) that has ORIGIN.
+const OriginSince = 10
+
 // Kind is KindOrigin.
 func (*Origin) Kind() Kind { return KindOrigin }
 

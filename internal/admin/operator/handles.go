@@ -7,8 +7,6 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-var errNoRenewal = fmt.Errorf("renewing handles needs feature level %d: finish the upgrade to release 0.12 first; bfsd doctor says what is missing", fsop.RulesRenewal)
-
 // HasComputableHandles reports whether the cluster needs RenewHandles.
 func (o *Operator) HasComputableHandles() (bool, error) {
 	r, err := invoke[*fsop.CheckHandlesResult](o, &fsop.CheckHandles{})
@@ -35,8 +33,6 @@ func (o *Operator) renewalError(s fsop.Status) error {
 	switch s {
 	case fsop.OK, fsop.ENOTSYNC: // another operator was first
 		return nil
-	case fsop.EBADOP:
-		return errNoRenewal
 	case fsop.EPERM:
 		return o.notAnOperator()
 	default:

@@ -22,7 +22,7 @@ func RestoreNotes(with Ask, snapshot string) (notes []Note, err error) {
 	live, then := newSide(with, ""), newSide(with, snapshot)
 	for list := new(fsop.ListRestoreNotes); ; {
 		r, err := ask[*fsop.ListRestoreNotesResult](with, list)
-		if errors.Is(err, ErrOldRules) {
+		if errors.Is(err, fsop.ErrNotUpgraded) {
 			return nil, nil
 		}
 		if err != nil {

@@ -59,7 +59,7 @@ func (g *Gate) Up(p wire.Principal) {
 
 // tells reports whether a replica has a link that carries ORIGIN.
 func (g *Gate) tells(p wire.Principal) bool {
-	return g.links.Speaks(p) >= wire.Since(wire.KindOrigin)
+	return g.links.Speaks(p) >= wire.OriginSince
 }
 
 // Admit reports whether the replica may act on a frame. It takes each ORIGIN for itself.

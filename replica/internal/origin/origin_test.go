@@ -31,7 +31,7 @@ func (m *member) Speaks(p wire.Principal) int {
 	if version, ok := m.versions[p.ID]; ok {
 		return version
 	}
-	return wire.Since(wire.KindOrigin)
+	return wire.OriginSince
 }
 
 func (m *member) Greet(frame []byte) { m.greeting = frame }
@@ -136,7 +136,7 @@ func TestReplicasOfEarlierReleasesCount(t *testing.T) {
 		if m.met() {
 			t.Fatal("too few replicas have been met")
 		}
-		m.versions[id] = wire.Since(wire.KindOrigin) - 1
+		m.versions[id] = wire.OriginSince - 1
 		m.gate.Up(replica(id))
 	}
 	if !m.met() || !m.admits(1, wire.KindCommit) {
