@@ -119,7 +119,7 @@ func TestACallThatIsPausedDoesNotGoBack(t *testing.T) {
 func TestAGuestConfirmsEachCallOnce(t *testing.T) {
 	for _, c := range []struct {
 		users, dead int
-		trips       time.Duration
+		trips       int
 	}{{1, 0, 1}, {1, 1, 1}, {30, 0, 2}, {30, 1, 2}} {
 		inAGuest(t, func(g *guest) {
 			for _, r := range g.w.Replicas[4-c.dead:] {
@@ -135,7 +135,7 @@ func TestAGuestConfirmsEachCallOnce(t *testing.T) {
 						for range 2 {
 							g.read(ctx)
 						}
-						if took := time.Since(called); took < roundTrip || took > c.trips*roundTrip*5/4 {
+						if took := time.Since(called); took < roundTrip || took > time.Duration(c.trips)*roundTrip*5/4 {
 							t.Errorf("%+v: a call took %v, and a round trip %v", c, took, roundTrip)
 							return
 						}
