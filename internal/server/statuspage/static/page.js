@@ -22,6 +22,7 @@ const words = new Map(Object.entries({
   slow_primary: "the primary was too slow",
   lost_primary: "the primary could not be reached",
   term_over: "large calls had waited for long enough to try another primary",
+  old_level: "the primary did not raise the feature level",
   refused: "a proposal was refused",
   equivocation: "contradictory proposals",
   "bad new view": "an invalid change of primary",

@@ -30,7 +30,7 @@ func (p *Pacemaker) Distort(a Advice) Advice {
 		{Join: true},
 		{Refuse: &wire.Refuse{View: view, Replica: p.cfg.ID, Stuck: coin, Lacks: wire.Digest{1}}},
 		{Blame: &wire.Blame{View: view, Replica: p.cfg.ID, Lost: coin}},
-		{Leave: 1 + Reason(p.dice.IntN(int(TermOver))), Readmit: 1 << p.dice.IntN(len(p.peers))},
+		{Leave: 1 + Reason(p.dice.IntN(int(OldLevel))), Readmit: 1 << p.dice.IntN(len(p.peers))},
 	}
 	return choices[p.dice.IntN(len(choices))]
 }
