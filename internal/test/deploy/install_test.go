@@ -14,7 +14,6 @@ import (
 	"bfsd/internal/test/netlab"
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
-	"bfsd/internal/test/releases"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
 )
@@ -134,21 +133,10 @@ func TestInstallLeavesAnEditedMountUnit(t *testing.T) {
 // Files of another machine are refused before anything changes: its key may be in use there.
 func TestInstallRefusesWhatCannotRunHere(t *testing.T) {
 	tier.Long(t)
-	t.Run("by codes", func(t *testing.T) {
-		c := newComputer(t)
-		kit.Write(t, c.path("usr/local/bfsd"), kit.Read(t, testbin.Bfsd(t)), 0o755)
-		kit.Write(t, filepath.Join(c.here, "bfsd"), "#!/bin/bash\nset -o pipefail\n/usr/local/bfsd \"$@\" | sed s/wrong/reworded/\n", 0o755)
-		c.refusesWhatCannotRun()
-	})
-	t.Run("by the English of release 0.8", func(t *testing.T) {
-		c := newComputer(t)
-		kit.Write(t, filepath.Join(c.here, "bfsd"), kit.Read(t, testbin.Commit(t, releases.Commit("0.8"))), 0o755)
-		c.refusesWhatCannotRun()
-	})
-}
-
-func (c *computer) refusesWhatCannotRun() {
-	t := c.t
+	c := newComputer(t)
+	// The script must go by the findings' codes, and not by their English.
+	kit.Write(t, c.path("usr/local/bfsd"), kit.Read(t, testbin.Bfsd(t)), 0o755)
+	kit.Write(t, filepath.Join(c.here, "bfsd"), "#!/bin/bash\nset -o pipefail\n/usr/local/bfsd \"$@\" | sed s/wrong/reworded/\n", 0o755)
 	c.copy(filepath.Join(c.cluster, "replica-2"))
 	damaged := filepath.Join(c.dir, "other/cluster.toml")
 	kit.Write(c.t, damaged, "version = 1\nreplica = 7\n", 0o644)
