@@ -13,7 +13,7 @@ spec:
   # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
+    rollingUpdate: null # an existing StatefulSet may have one, which OnDelete forbids
   selector:
     matchLabels: {bfsd/replica: "0"}
   template:
@@ -105,7 +105,7 @@ spec:
   # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
+    rollingUpdate: null # an existing StatefulSet may have one, which OnDelete forbids
   selector:
     matchLabels: {bfsd/replica: "1"}
   template:
@@ -197,7 +197,7 @@ spec:
   # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
+    rollingUpdate: null # an existing StatefulSet may have one, which OnDelete forbids
   selector:
     matchLabels: {bfsd/replica: "2"}
   template:
@@ -289,7 +289,7 @@ spec:
   # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
+    rollingUpdate: null # an existing StatefulSet may have one, which OnDelete forbids
   selector:
     matchLabels: {bfsd/replica: "3"}
   template:

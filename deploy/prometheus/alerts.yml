@@ -11,7 +11,7 @@ groups:
   - name: bfsd
     rules:
       # The number of replicas is the median of their words, because the targets may be outdated.
-      # A release before 0.4 does not tell, and stands for the number of targets.
+      # A replica that does not tell stands for the number of targets.
       - record: bfsd:replicas
         expr: floor(quantile(0.5, max by (instance) (bfsd_replicas{job="bfsd-replica"} > 0) or max by (instance) (up{job="bfsd-replica"} == 1 unless on (instance) bfsd_replicas) * scalar(count(count by (instance) (up{job="bfsd-replica"}))))) or count(count by (instance) (up{job="bfsd-replica"})) or max(last_over_time(bfsd:replicas{instance=""}[5m]))
 

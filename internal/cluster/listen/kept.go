@@ -48,7 +48,7 @@ func Keep(log *slog.Logger, addrs ...string) *Keeper {
 			err = errors.Join(err, l.Close())
 		}
 	}
-	if len(k.kept) < n { // all have one name, so that earlier releases can remove them
+	if len(k.kept) < n { // systemd removes by name, and all have the same
 		err = errors.Join(err, tellSystemd("FDSTOREREMOVE=1\nFDNAME="+keptName))
 		for _, l := range k.kept {
 			err = errors.Join(err, keep(l))

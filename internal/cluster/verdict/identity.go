@@ -8,7 +8,8 @@ import (
 )
 
 // CheckIdentity fails if the status from the address of replica id is somebody else's. Such a
-// status must not reach Judge. Releases before 0.6 name no cluster, and pass.
+// status must not reach Judge. One that names no cluster passes, so that bfsd deploy can
+// upgrade a replica of any release.
 func CheckIdentity(s *observe.Status, cluster *config.Cluster, id int) error {
 	switch {
 	case s.Cluster == "":

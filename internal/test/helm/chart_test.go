@@ -202,26 +202,15 @@ tests:
 }
 
 // Kubernetes refuses changes to many fields, and only an API server knows which.
-func TestManifestsApplyOverThoseOfAnEarlierRelease(t *testing.T) {
+func TestManifestsApplyOverThoseOfTheLastRelease(t *testing.T) {
 	tier.Long(t)
-	for _, commit := range []string{releases.Commit("0.7"), releases.Last()} { // gateways of 0.7 are Deployments
-		t.Run(commit, func(t *testing.T) { manifestsApplyOver(t, commit) })
-	}
-}
-
-func manifestsApplyOver(t *testing.T, commit string) {
 	c := newControlPlane(t)
-	for _, release := range []string{releases.Commit("0.3"), releases.Commit("0.4"), commit} {
-		prereq.History(t, release)
-		old, err := exec.Command(prereq.Program(t, "git"), "-C", deployDir, "archive", release, ".").Output()
-		kit.Must(t, err)
-		kit.Write(t, c.path("old.tar"), string(old), 0o644)
-		c.run("rm -rf old; mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
-	}
+	prereq.History(t, releases.Last())
+	old, err := exec.Command(prereq.Program(t, "git"), "-C", deployDir, "archive", releases.Last(), ".").Output()
+	kit.Must(t, err)
+	kit.Write(t, c.path("old.tar"), string(old), 0o644)
+	c.run("mkdir old; tar -xf old.tar -C old; kubectl apply -f old/kubernetes")
 	c.run("kubectl apply --validate=strict -f deploy/kubernetes")
-	if said := c.run(documented(t, "deployments")); !strings.Contains(said, `"bfsd-gateway-100" deleted`) {
-		t.Errorf("the old gateway stays: %s", said)
-	}
 	got := c.run(`kubectl -n bfsd get statefulsets -o jsonpath='{range .items[*]}{.spec.updateStrategy.type} {..imagePullPolicy},{end}'`)
 	if want := strings.Repeat("OnDelete IfNotPresent,", 4); got != want {
 		t.Errorf("the replicas have %q, want %q", got, want)

@@ -9,7 +9,7 @@ vers=4,hard,port={{ .Values.gateway.nfsPort }}{{ if not .Values.allowSuidAndDevi
 
 {{/*
 The StorageClasses, as a mapping by name. "mode" is the mountPermissions of helm template.
-With --reuse-values, an earlier release's values have no sizesShare.
+With --reuse-values, the stored values may lack sizesShare.
 */}}
 {{- define "bfsd.classes" -}}
 {{- $class := .Values.storageClass }}
@@ -27,8 +27,8 @@ With --reuse-values, an earlier release's values have no sizesShare.
 
 {{/*
 The defaults of two fields that Kubernetes refuses to change. An object that exists keeps its value.
-helm template cannot see what exists (lookup returns not even an empty list), so its output has the
-values of release 0.4.
+helm template cannot see what exists (lookup returns not even an empty list), so its output has
+fixed values.
 
 Kubelets before 1.32 may skip fsGroup for ReadWriteOncePod, and then a replica cannot write its disk.
 With ReadWriteOnce, the lock in the data directory keeps a second process out.

@@ -54,13 +54,13 @@ spec:
         - name: gateway
           image: {{ printf "%s:%s" $.Values.image.repository (coalesce $gateway.imageTag $.Values.image.tag $.Chart.AppVersion) | quote }}
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs={{ ternary "0.0.0.0" "127.0.0.1" $tls }}:{{ $gateway.nfsPort }}", "--status={{ if $scraped }}0.0.0.0{{ else }}127.0.0.1{{ end }}:{{ $gateway.statusPort }}"]
-          env: # not --dir, which a gateway that imageTag holds back may not know
+          env: # not flags, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
             {{- if $tls }}
             - {name: BFSD_TLS, value: "on"} # /data does not last, so auto would forget
             - {name: BFSD_TLS_DIR, value: /etc/bfsd-tls}
             {{- if $gateway.noReservedPorts }}
-            - {name: BFSD_RESERVED_PORTS, value: "0"} # release 0.11 knows no flag for it
+            - {name: BFSD_RESERVED_PORTS, value: "0"}
             {{- end }}
             {{- end }}
           ports: # also a port of the node, so a pod's successor waits for its end

@@ -18,7 +18,7 @@ spec:
   # Rolling updates would restart all StatefulSets at once: use deploy/kubernetes/restart.
   updateStrategy:
     type: OnDelete
-    rollingUpdate: null # removes the default from a StatefulSet of release 0.3
+    rollingUpdate: null # an existing StatefulSet may have one, which OnDelete forbids
   selector:
     matchLabels: {bfsd/replica: "{{ $id }}"}
   template:
