@@ -162,12 +162,8 @@ RUN_PARTS = $(MAKE) --no-print-directory --keep-going -j3 build
 parts: ## List the parts of the tiers. Each runs alone, such as: make long/worlds
 	@printf '%s\n\n' '$(first)' '$(check)' '$(long)' '$(hours)' '$(others)' | fmt
 
-# Scripts may use these older names of parts.
-ALIASES := faults crash guide platforms conformance programs wirediff mutations
-.PHONY: $(ALIASES) race
-$(ALIASES): %: hours/%
-crash: export BFSD_SIZE = $(or $(CYCLES),200)
-race: hours/race-everywhere
+.PHONY: mutations
+mutations: hours/mutations ## Check that the tests find every deliberate bug
 
 # What the parts need.
 
