@@ -75,7 +75,7 @@ func (c *cluster) restore(ctx context.Context, tar string) (string, error) {
 	if err := errors.Join(c.stop(), os.RemoveAll(c.Dir)); err != nil {
 		return "", err
 	}
-	if err := c.Run(ctx, "import", tar, "--no-trust", "--dir", c.Dir, "--hosts", hosts); err != nil {
+	if err := c.Run(ctx, "backup", "restore", tar, "--no-trust", "--dir", c.Dir, "--hosts", hosts); err != nil {
 		return "", err
 	}
 	return "", os.Remove(tar)

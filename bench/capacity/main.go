@@ -117,7 +117,7 @@ func (o options) run(ctx context.Context, out io.Writer) (err error) {
 		tar := filepath.Join(o.Dir, "backup.tar")
 		steps = append(steps,
 			step{"export", func(ctx context.Context) (string, error) {
-				return "", c.Run(ctx, "export", "--config", c.Config(), "--output", tar)
+				return "", c.Run(ctx, "backup", "create", "--config", c.Config(), "--output", tar)
 			}},
 			step{"import into a new cluster", func(ctx context.Context) (string, error) { return c.restore(ctx, tar) }},
 			step{"start it", c.start},

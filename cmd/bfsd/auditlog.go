@@ -28,7 +28,7 @@ type logCmd struct {
 	Since    string   `nonempty:"" placeholder:"TIME" help:"Only from this time on, such as 2h (ago), 14:30, yesterday or '2027-01-31 14:30 UTC'."`
 	Until    string   `nonempty:"" placeholder:"TIME" help:"Only up to this time."`
 	User     []string `sep:"none" nonempty:"" placeholder:"USER" help:"Only by this user: a number, or a name on this machine. Repeat it for several."`
-	FrontEnd []string `aliases:"gateway" sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
+	FrontEnd []string `sep:"none" nonempty:"" placeholder:"NAME" help:"Only through this gateway, or by this operator; replica-N for a replica's own NFS port. Repeat it for several."`
 	Summary  bool     `help:"Count the changes of each gateway, client host and user, and name the newest snapshot before them. It may hold earlier damage."`
 	JSON     bool     `name:"json" help:"Print one JSON object a line instead of a table."`
 	followFlags

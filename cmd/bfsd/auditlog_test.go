@@ -54,8 +54,8 @@ func TestLinesOfJSONHaveNoControlCharacters(t *testing.T) {
 }
 
 func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
-	c, _ := parseCommand(strings.Fields("log --user 1 --user 2 --gateway a --front-end b,c"), io.Discard, t.Output())
-	q, _, err := c.Log.query()
+	c, _ := parseCommand(strings.Fields("audit log --user 1 --user 2 --front-end a --front-end b,c"), io.Discard, t.Output())
+	q, _, err := c.Audit.Log.query()
 	kit.Must(t, err)
 	for uid := range uint32(3) {
 		for _, name := range []string{"a", "b,c", "b"} {
@@ -69,10 +69,9 @@ func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
 
 func TestAFlagThatALaterOneOverridesIsNamed(t *testing.T) {
 	for line, want := range map[string]bool{
-		"quota set --user 1 --user 2 --files 9": true,
-		"key replace --member a --member b":     true,
-		"key replace --member a":                false,
-		"log --user 1 --user 2":                 false,
+		"quota set --user 1 --user 2 --max-files 9": true,
+		"quota set --user 1 --max-files 9":          false,
+		"audit log --user 1 --user 2":               false,
 	} {
 		_, _, said := cliRun(t, append(strings.Fields(line), "--config", t.TempDir()+"/none.toml")...)
 		if strings.Contains(said, "only the last") != want {

@@ -216,7 +216,7 @@ func TestAFollowerPrintsATableAndEndsAtItsTime(t *testing.T) {
 		}
 
 		var policy logPolicyJSON
-		w.Must(json.Unmarshal([]byte(runIn(w, "log-policy --size 1MiB --days 7 --json")), &policy))
+		w.Must(json.Unmarshal([]byte(runIn(w, "audit policy --max-bytes 1MiB --days 7 --json")), &policy))
 		if !policy.On || policy.Days != 7 || policy.MaxBytes != 1<<20 || policy.UsedBytes == 0 || policy.SetBy != "operator" {
 			t.Errorf("the policy is %+v", policy)
 		}
@@ -274,7 +274,7 @@ func TestAuditPolicyAsksOnlyBeforeALoss(t *testing.T) {
 		"--off":                             "stops the recording",
 		"--days 1":                          "older than 1 day,",
 		"--max-bytes 64KiB":                 "beyond 64.0 KiB",
-		"--size 0":                          "beyond the default size",
+		"--max-bytes 0":                     "beyond the default size",
 		"--on --days 30 --max-bytes 128MiB": "",
 	} {
 		c, _ := parseCommand(strings.Fields("audit policy "+flags), io.Discard, t.Output())

@@ -16,7 +16,7 @@ import (
 type logPolicyCmd struct {
 	On       bool         `xor:"on" help:"Record changes. Names of files and users' working hours are personal data."`
 	Off      bool         `xor:"on" help:"Record no more changes. The records stay until they expire."`
-	MaxBytes *parse.Bytes `aliases:"size" placeholder:"SIZE" help:"The size of the audit log, in each replica's memory; 0: 64MiB, or 1/64 of a small file system."`
+	MaxBytes *parse.Bytes `placeholder:"SIZE" help:"The size of the audit log, in each replica's memory; 0: 64MiB, or 1/64 of a small file system."`
 	Days     *uint32      `placeholder:"N" help:"Records expire after so many days."`
 	Yes      bool         `help:"Do not ask before records are dropped or recording stops."`
 	JSON     bool         `name:"json" help:"Print one JSON object instead of text."`

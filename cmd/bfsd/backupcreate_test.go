@@ -61,7 +61,7 @@ func TestBackupsGoIntoNobodyElsesFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	before = openedBefore(t, filepath.Join(made, "genesis"))
-	if code, _, errs := cliRun(t, "import", unpacked(t, "testdata/backup-1.tar.gz"), "--no-trust", "--dir", made, "--hosts", "a,b,c,d"); code != exit.OK {
+	if code, _, errs := cliRun(t, "backup", "restore", unpacked(t, "testdata/backup-1.tar.gz"), "--no-trust", "--dir", made, "--hosts", "a,b,c,d"); code != exit.OK {
 		t.Fatal(errs)
 	}
 	isSecret(t, filepath.Join(made, "genesis"), before)
@@ -73,7 +73,7 @@ func TestABackupReplacesOnlyFiles(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	code, _, errs := cliRun(t, "export", "--config", filepath.Join(initCluster(t), "cluster.toml"), "--output", pipe, "--force", "--timeout", "1ms")
+	code, _, errs := cliRun(t, "backup", "create", "--config", filepath.Join(initCluster(t), "cluster.toml"), "--output", pipe, "--force", "--timeout", "1ms")
 	if code != exit.Usage || !strings.Contains(errs, "--output -") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
@@ -134,7 +134,7 @@ func TestAnOldBackupIsNotCalledDamagedBecauseItsSignersWereReplaced(t *testing.T
 		if err := now.Save(trusted); err != nil {
 			t.Fatal(err)
 		}
-		code, out, errs := cliRun(t, "import", "--check", archive, "--trust", trusted)
+		code, out, errs := cliRun(t, "backup", "verify", archive, "--trust", trusted)
 		if code != want || code != exit.OK && !strings.Contains(errs, "is whole, but") {
 			t.Errorf("with %d signers replaced: exit code %d, want %d: %s%s", replaced, code, want, out, errs)
 		}

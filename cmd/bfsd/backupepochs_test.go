@@ -43,7 +43,7 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 	export := func(says string, more ...string) {
 		t.Helper()
 		archives = append(archives, filepath.Join(out, fmt.Sprint(len(archives), ".tar")))
-		bfsd(says, append([]string{"export", "--config", first(), "--key", dir + "/backup-101/key", "-o", archives[len(archives)-1]}, more...)...)
+		bfsd(says, append([]string{"backup", "create", "--config", first(), "--key", dir + "/backup-101/key", "-o", archives[len(archives)-1]}, more...)...)
 	}
 	up, addr := harness.StartUp(s, dir)
 	root, c := harness.MountLibrary(t, addr)
@@ -79,8 +79,8 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 		bfsd("is sound", "fsck", "--config", first(), "--id", id, "--dir", dir+"/replica-"+id)
 	}
 	for _, archive := range archives {
-		bfsd("signed by", "import", "--check", archive, "--drop-unsigned", "--trust", first())
-		bfsd("signed by", "import", "--check", archive, "--drop-unsigned", "--trust", file)
+		bfsd("signed by", "backup", "verify", archive, "--drop-unsigned", "--trust", first())
+		bfsd("signed by", "backup", "verify", archive, "--drop-unsigned", "--trust", file)
 	}
 
 	fresh := harness.ImportCluster(t, last, "--trust", first())
@@ -91,5 +91,5 @@ func TestTheFirstClusterFileMakesAndProvesBackupsOfAllEpochs(t *testing.T) {
 		t.Errorf("the restored file has %q", got)
 	}
 	bfsd("", "member", "rotate-keys", "--config", fresh+"/cluster.toml")
-	bfsd("of epoch 1", "export", "--config", fresh+"/cluster.toml", "-o", out+"/fresh.tar")
+	bfsd("of epoch 1", "backup", "create", "--config", fresh+"/cluster.toml", "-o", out+"/fresh.tar")
 }

@@ -32,7 +32,7 @@ type backupRestoreCmd struct {
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
-	Seal           string        `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" help:"As for bfsd init."`
+	Seal           string        `name:"encrypt" type:"path" placeholder:"FILE" help:"As for bfsd init."`
 	MaxBytes       parse.Bytes   `placeholder:"SIZE" help:"The new file system's size (default: as in the backup)."`
 	MaxFiles       uint64        `placeholder:"N" help:"The most files, directories and links it holds (default: as in the backup)."`
 }
@@ -45,19 +45,6 @@ Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd de
 The export policy of the old cluster stays in force, for front ends with the same names, and for the client hosts in --nfs-clients and --machines: others may have been revoked since. The command names each export that loses a front end, and the hosts that it leaves out. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
 
 Exit code 0: success; otherwise as for bfsd backup verify. A backup that fails that check makes no cluster.`
-}
-
-// importCmd is the older name of two commands.
-type importCmd struct {
-	backupRestoreCmd
-	Check bool `help:"Only check the backup, as bfsd backup verify does."`
-}
-
-func (c importCmd) Run(p *process) error {
-	if c.Check {
-		return backupVerifyCmd{archiveFlags: c.archiveFlags}.Run(p)
-	}
-	return c.backupRestoreCmd.Run(p)
 }
 
 func (c backupRestoreCmd) Run(p *process) error {

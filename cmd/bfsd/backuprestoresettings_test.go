@@ -20,7 +20,7 @@ import (
 func importHere(t *testing.T, archive string, flags ...string) (_ *config.Cluster, dir, out string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "new")
-	out = cliOK(t, append([]string{"import", archive, "--dir", dir, "--hosts", harness.HostsHere()}, flags...)...)
+	out = cliOK(t, append([]string{"backup", "restore", archive, "--dir", dir, "--hosts", harness.HostsHere()}, flags...)...)
 	cluster, err := config.Load(filepath.Join(dir, "cluster.toml"))
 	kit.Must(t, err)
 	return cluster, dir, out
@@ -66,15 +66,15 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 func TestImportHasTheFlagsOfInit(t *testing.T) {
 	tier.Slow(t)
 	for _, flag := range reflect.VisibleFields(reflect.TypeFor[clusterFlags]()) {
-		if own, ok := reflect.TypeFor[importCmd]().FieldByName(flag.Name); !ok || own.Tag.Get("default") != flag.Tag.Get("default") {
-			t.Errorf("import lacks %s, or has another default", flag.Name)
+		if own, ok := reflect.TypeFor[backupRestoreCmd]().FieldByName(flag.Name); !ok || own.Tag.Get("default") != flag.Tag.Get("default") {
+			t.Errorf("backup restore lacks %s, or has another default", flag.Name)
 		}
 	}
 	seal := filepath.Join(t.TempDir(), "passphrase")
 	if err := os.WriteFile(seal, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--listen", "0.0.0.0", "--recovery-period", "1h", "--seal", seal)
+	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--listen", "0.0.0.0", "--recovery-period", "1h", "--encrypt", seal)
 	if cluster.Replicas[3].Listen != "0.0.0.0" || cluster.Recovery.PeriodS != 3600 || !strings.Contains(out, "only gateways serve") {
 		t.Errorf("replica %+v, recovery %+v:\n%s", cluster.Replicas[3], cluster.Recovery, out)
 	}
@@ -84,7 +84,7 @@ func TestImportHasTheFlagsOfInit(t *testing.T) {
 		}
 	}
 	for _, flag := range []string{"--listen", "--nfs-clients"} {
-		if code, _, errs := cliRun(t, "import", "unread.tar", "--dir", t.TempDir(), "--hosts", "a,b,c,d", flag, "10.0/x"); code == exit.OK || !strings.Contains(errs, "10.0/x") {
+		if code, _, errs := cliRun(t, "backup", "restore", "unread.tar", "--dir", t.TempDir(), "--hosts", "a,b,c,d", flag, "10.0/x"); code == exit.OK || !strings.Contains(errs, "10.0/x") {
 			t.Errorf("a wrong %s: exit code %d: %s", flag, code, errs)
 		}
 	}

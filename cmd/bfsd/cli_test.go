@@ -52,7 +52,7 @@ func cliOK(t testing.TB, args ...string) string {
 
 func TestEveryCommandHasHelp(t *testing.T) {
 	tier.Slow(t)
-	for _, command := range []string{"", "up", "init", "replica", "gateway", "plain", "status", "doctor", "wait", "export", "import", "mirror", "export-policy", "export-policy show", "export-policy set", "export-policy close", "fsck", "version"} {
+	for _, command := range []string{"", "up", "init", "replica", "gateway", "plain", "status", "doctor", "wait", "backup create", "backup restore", "mirror", "export-policy", "export-policy show", "export-policy set", "export-policy close", "fsck", "version"} {
 		args := append(strings.Fields(command), "--help")
 		code, out, _ := cliRun(t, args...)
 		if code != exit.OK || !strings.Contains(out, "Usage: bfsd") {
@@ -97,12 +97,12 @@ func TestBadCommandLinesAreRefusedWithAdvice(t *testing.T) {
 		{"a replacement without a cluster", []string{"init", "--dir", dir + "/none", "--replace", "2"}, exit.Failure, "holds no cluster.toml"},
 		{"too large a port", []string{"init", "--dir", dir + "/g", "--hosts", "a,b,c,d", "--port", "65534"}, exit.Usage, "65534 to 65536"},
 		{"no such port", []string{"up", "--dir", dir + "/h", "--nfs", "127.0.0.1:99999"}, exit.Failure, "a port from 1 to 65535"},
-		{"no directory for a backup", []string{"export", "--config", made + "/cluster.toml", "--output", dir + "/none/backup"}, exit.Failure, "there is no such directory"},
-		{"an operator's key for a backup", []string{"export", "--config", made + "/cluster.toml", "--key", made + "/operator-102/key", "--output", dir + "/backup"}, exit.Failure, "is no backup"},
+		{"no directory for a backup", []string{"backup", "create", "--config", made + "/cluster.toml", "--output", dir + "/none/backup"}, exit.Failure, "there is no such directory"},
+		{"an operator's key for a backup", []string{"backup", "create", "--config", made + "/cluster.toml", "--key", made + "/operator-102/key", "--output", dir + "/backup"}, exit.Failure, "is no backup"},
 		{"a flag before its command", []string{"--config", made + "/cluster.toml", "status"}, exit.Usage, "bfsd status --config FILE"},
 		{"a directory as the cluster file", []string{"status", "--config", made}, exit.Failure, "name the file cluster.toml in it"},
 		{"the cluster file as the key", []string{"gateway", "--config", made + "/cluster.toml", "--key", made + "/cluster.toml"}, exit.Failure, "is no private key"},
-		{"a new key over an old one", []string{"key", "make", "--config", made + "/cluster.toml", "--member", "100", "--number", "1", "--out", made + "/gateway-100/key"}, exit.Failure, "choose another name"},
+		{"a new key over an old one", []string{"key", "make", "--config", made + "/cluster.toml", "100", "--number", "1", "--output", made + "/gateway-100/key"}, exit.Failure, "choose another name"},
 		{"cluster is there", []string{"init", "--dir", made, "--hosts", "a,b,c,d"}, exit.Failure, "choose another --dir"},
 		{"other size", []string{"up", "--dir", made, "--nfs", "127.0.0.1:0", "--replicas", "7"}, exit.Usage, "cluster of 4"},
 		{"no such replica", []string{"replica", "--config", made + "/cluster.toml", "--id", "4"}, exit.Usage, "0 to 3"},

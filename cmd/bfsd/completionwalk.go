@@ -72,7 +72,7 @@ func (at *linePosition) advanceByFlag(word string) {
 	}
 }
 
-// advanceByName takes a subcommand, also by a hidden name, or an argument.
+// advanceByName takes a subcommand, also by an alias, or an argument.
 func (at *linePosition) advanceByName(word string) {
 	for _, child := range at.command.Children {
 		if child.Name == word || slices.Contains(child.Aliases, word) {
@@ -99,12 +99,10 @@ func (at *linePosition) flags() (flags []*kong.Flag) {
 	return flags
 }
 
-// findFlag returns the flag with a long or short name or an alias, given with its dashes; or nil.
+// findFlag returns the flag with a long or short name, given with its dashes; or nil.
 func (at *linePosition) findFlag(name string) *kong.Flag {
-	long, isLong := strings.CutPrefix(name, "--")
 	for _, flag := range at.flags() {
-		hasLongName := flag.Name == long || slices.Contains(flag.Aliases, long)
-		if (isLong && hasLongName) || name == "-"+string(flag.Short) {
+		if name == "--"+flag.Name || name == "-"+string(flag.Short) {
 			return flag
 		}
 	}
@@ -145,15 +143,16 @@ func (at *linePosition) offerFlag(current string) offer {
 		if !flag.Hidden {
 			all = append(all, candidate{"--" + flag.Name, flag.Help})
 		}
+		if flag.Tag.Negatable != "" {
+			all = append(all, candidate{"--no-" + flag.Name, flag.Help})
+		}
 	}
 	return offerMatching(all, current)
 }
 
 func (at *linePosition) subcommands() (all []candidate) {
 	for _, child := range at.command.Children {
-		if !child.Hidden {
-			all = append(all, candidate{child.Name, child.Help})
-		}
+		all = append(all, candidate{child.Name, child.Help})
 	}
 	return all
 }

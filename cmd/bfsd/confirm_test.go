@@ -64,10 +64,10 @@ func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
 		{loseMost + " --yes", "", exit.OK, "deleted 2 files"},
 		{loseMost + " </dev/null", "", exit.OK, "deleted 2 files"},
 		{"mkdir from/d; " + put + "; rmdir from/d; mv from/a from/z; " + put + " --delete", "", exit.Failure, "nothing was changed"},
-		{put + " --delete --force", "", exit.OK, "deleted 2 files"},
+		{strings.Replace(put, " from ", " from/ ", 1) + " --delete --yes", "", exit.OK, "deleted 2 files"},
 		{"ln -s z from/link; " + put + " --exclude z", "", exit.OK, "left out 1 of"},
-		{bfsd + " log /to/link", "", exit.OK, linkAdvice},
-		{bfsd + " log --json --gateway Mover --gateway mover", "", exit.OK, `nothing for --front-end "Mover"`},
+		{bfsd + " audit log /to/link", "", exit.OK, linkAdvice},
+		{bfsd + " audit log --json --front-end Mover --front-end mover", "", exit.OK, `nothing for --front-end "Mover"`},
 	} {
 		typeOnTerminal(t, dir, c.script, c.typed, c.code, c.want)
 	}

@@ -147,7 +147,6 @@ func TestKeysAreAddedListedAndRemovedByRole(t *testing.T) {
 		{"machine list", exit.OK, "^NAME ACCESS SQUASH FRONT ENDS EXPORT kiosk read-only root gateway /$"},
 		{"operator remove desk", exit.Usage, `desk \(gateway 104\) is no operator, so nothing was changed`},
 		{"backup remove-key 105", exit.Usage, `bob \(operator 105\) is no backup`},
-		{"key replace desk --member backup", exit.Usage, "name the member once"},
 		{"key replace", exit.Usage, "<member> is missing"},
 		{"operator remove bob", exit.OK, `refuse bob \(operator 105\)`},
 		{"backup remove-key offsite", exit.OK, `refuse offsite \(backup 106\)`},

@@ -56,7 +56,7 @@ func newUsageRow(dir string, uid *uint32, u fsop.Usage) usageRow {
 func (c duCmd) operate(p *process, o *operator.Operator) error { return c.show(p, o.Ask) }
 
 func (c duCmd) show(p *process, with snapshots.Ask) error {
-	if _, err := clusterPath(c.Path); err != nil { // earlier releases took a relative path
+	if _, err := clusterPath(c.Path); err != nil { // du changes nothing, so it may guess the root
 		p.tell("WARNING: " + err.Error())
 	}
 	top := path.Clean("/" + c.Path)

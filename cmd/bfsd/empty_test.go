@@ -13,12 +13,12 @@ import (
 func TestEmptyValuesAreRefused(t *testing.T) {
 	tier.Check(t)
 	for _, line := range []string{
-		"export --output backup --snapshot", "export --output backup --stopped 0 --dir", "export --output", "import backup --check --trust",
+		"backup create --output backup --snapshot", "backup create --output backup --stopped 0 --dir", "backup create --output", "backup verify backup --trust",
 		"replica --id 0 --dir", "fsck --id 0 --dir", "doctor --id 0 --dir", "up --dir", "init --dir cluster --replace 1 --hosts",
 		"gateway --nfs", "gateway --netns", "plain --nfs", "quota set --default --max-files 9 --max-bytes", "quota set --default --max-bytes 1GiB --max-files",
 		"quota set --max-files 9 --dir", "quota set --max-files 9 --each", "quota show --dir",
-		"audit log --user", "audit log --front-end a --front-end", "gateway add", "gateway remove", "key replace --member", "key make --number 1 --out key --member",
-		"mirror --dir", "fsck --mirror", "fsck --mirror m --trust", "export --output backup --mirror", "export --output backup --mirror m --trust",
+		"audit log --user", "audit log --front-end a --front-end", "gateway add", "gateway remove", "key replace", "key make --number 1 --output key",
+		"mirror --dir", "fsck --mirror", "fsck --mirror m --trust", "backup create --output backup --mirror", "backup create --output backup --mirror m --trust",
 	} {
 		args := strings.Fields(line)
 		says, forms := "> is empty", [][]string{append(strings.Fields(line), "")}

@@ -32,7 +32,7 @@ func typeIn(t *testing.T, line string, code int, says ...string) string {
 }
 
 func TestADecimalCommaIsRefused(t *testing.T) {
-	for _, line := range []string{"resize --max-bytes", "quota set --default --bytes", "init --max-bytes", "import b.tar --max-bytes"} {
+	for _, line := range []string{"resize --max-bytes", "quota set --default --max-bytes", "init --max-bytes", "backup restore b.tar --max-bytes"} {
 		typeIn(t, line+" 1,5GiB", exit.Usage, "as in 1.5GiB")
 	}
 	typeIn(t, "wait --timeout 1,5m", exit.Usage, "without a comma")
@@ -42,16 +42,16 @@ func TestAGuessedCommandGetsHarmlessAdvice(t *testing.T) {
 	tier.Slow(t)
 	t.Chdir(t.TempDir())
 	for line, want := range map[string]string{
-		"export list":   "bfsd export-policy show",
-		"export /home":  "bfsd export-policy show",
-		"export b.tgz":  "--output b.tgz",
-		"health":        "bfsd doctor",
-		"replica list":  "bfsd status",
-		"up status":     "bfsd status",
-		"up stop":       "Ctrl-C",
-		"resize help":   "unexpected argument help\n",
-		"quota delete":  "its commands are show, set, snapshots, off",
-		"gateway rm pc": "its commands are run, list, add, remove",
+		"backup create list":  "bfsd export-policy show",
+		"backup create /home": "bfsd export-policy show",
+		"backup create b.tgz": "--output b.tgz",
+		"health":              "bfsd doctor",
+		"replica list":        "bfsd status",
+		"up status":           "bfsd status",
+		"up stop":             "Ctrl-C",
+		"resize help":         "unexpected argument help\n",
+		"quota delete":        "its commands are show, set, snapshots, off",
+		"gateway rm pc":       "its commands are run, list, add, remove",
 	} {
 		typeIn(t, line, exit.Usage, want)
 	}
@@ -87,11 +87,11 @@ func TestAnAdministratorsFirstDay(t *testing.T) {
 		}
 	})
 	t.Run("a compressed backup is imported, and the printed commands find their files", func(t *testing.T) {
-		typeIn(t, "export -o b.tar", exit.OK)
+		typeIn(t, "backup create -o b.tar", exit.OK)
 		if out, err := exec.Command("gzip", "b.tar").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		words := strings.Fields(typeIn(t, "import b.tar.gz --dir new --hosts "+harness.HostsHere(), exit.OK, "sound", "up --dir new"))
+		words := strings.Fields(typeIn(t, "backup restore b.tar.gz --dir new --hosts "+harness.HostsHere(), exit.OK, "sound", "up --dir new"))
 		for i, word := range words {
 			if word == "--config" || word == "--key" {
 				if _, err := os.Stat(words[i+1]); err != nil {
@@ -102,8 +102,8 @@ func TestAnAdministratorsFirstDay(t *testing.T) {
 	})
 	t.Run("trust refuses a backup without any signature", func(t *testing.T) {
 		typeIn(t, "snapshot create monday", exit.OK)
-		typeIn(t, "export --snapshot monday -o monday.tar", exit.OK)
-		typeIn(t, "import --check monday.tar --trust bfsd-data/cluster.toml", exit.Failure, "nobody signed it")
+		typeIn(t, "backup create --snapshot monday -o monday.tar", exit.OK)
+		typeIn(t, "backup verify monday.tar --trust bfsd-data/cluster.toml", exit.Failure, "nobody signed it")
 	})
 	t.Run("a dead replica gets a sentence", func(t *testing.T) {
 		if err := syscall.Kill(harness.ReadPid(t, dir, 3), syscall.SIGKILL); err != nil {

@@ -19,13 +19,13 @@ import (
 
 // statusOptionalEnv is set to 1 by the gateway's unit. An upgrade brings that unit's --status to
 // machines on which another program may have the port, and their mounts must go on. It is no flag,
-// because the unit must also start the earlier release, for those who go back.
+// because the unit must also start the last release, for those who go back.
 const statusOptionalEnv = "BFSD_STATUS_OPTIONAL"
 
 type gatewayCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	NFS    string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
-	Status string `aliases:"metrics" placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, Prometheus metrics at /metrics, and the probes /healthz and /readyz."`
+	Status string `placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, Prometheus metrics at /metrics, and the probes /healthz and /readyz."`
 	Netns  string `placeholder:"NAME" nonempty:"" help:"Serve in this network namespace (ip netns), which lets the machine's own NFS client take locks: see docs/locks.md."`
 	Dir    string `placeholder:"DIR" nonempty:"" help:"Remember changes of the replicas here (default: systemd's StateDirectory, or the directory of its key)."`
 	keyFlags

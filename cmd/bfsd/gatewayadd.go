@@ -27,9 +27,7 @@ func (gatewayGroup) Help() string {
 }
 
 type gatewayAddCmd struct {
-	Name     string `arg:"" nonempty:"" help:"The gateway's name, such as that of its client host."`
-	Backup   bool   `xor:"role" hidden:"" help:"The older form of bfsd backup add-key."`
-	Operator bool   `xor:"role" hidden:"" help:"The older form of bfsd operator add."`
+	Name string `arg:"" nonempty:"" help:"The gateway's name, such as that of its client host."`
 
 	Exports  []string `name:"export" sep:"none" nonempty:"" placeholder:"PATH" help:"A directory that its host may use. Repeat the flag for others."`
 	Like     string   `nonempty:"" placeholder:"GATEWAY" help:"Give it the directories and client hosts of this gateway."`
@@ -55,12 +53,12 @@ func (c gatewayAddCmd) Run(p *process) error {
 		}
 		grant.Dirs = append(grant.Dirs, dir)
 	}
-	return c.addGranted(p, config.Client{Name: c.Name, Backup: c.Backup, Operator: c.Operator}, grant)
+	return c.addGranted(p, config.Client{Name: c.Name}, grant)
 }
 
 // newClientFlags belong to the commands that add a gateway, an operator or a backup key.
 type newClientFlags struct {
-	Seal      string `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal      string `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 	NoEncrypt bool   `xor:"encrypt" help:"Write the new key in clear text, although the old ones are encrypted."`
 	operatorFlags
 }

@@ -37,7 +37,7 @@ func givenFlags(c *kong.Context, except ...string) (flags []string) {
 func warnOfRepeats(p *process, c *kong.Context) {
 	for _, flag := range c.Flags() {
 		uses := slices.DeleteFunc(slices.Clone(c.Path), func(p *kong.Path) bool { return p.Flag != flag })
-		selects := slices.Contains([]string{"user", "export", "member", "front-end", "id", "snapshot"}, flag.Name)
+		selects := slices.Contains([]string{"user", "export", "front-end", "id", "snapshot"}, flag.Name)
 		if len(uses) > 1 && selects && !flag.IsSlice() {
 			p.tell("WARNING: only the last --" + flag.Name + " counts; run the command once for each")
 		}

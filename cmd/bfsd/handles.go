@@ -7,7 +7,7 @@ import (
 )
 
 type handlesCmd struct {
-	Renew handlesRenewCmd `cmd:"" help:"Replace the file handles that release 0.1 made, which can be computed."`
+	Renew handlesRenewCmd `cmd:"" help:"Replace the file handles that can be computed."`
 }
 
 type handlesRenewCmd struct {
@@ -16,7 +16,7 @@ type handlesRenewCmd struct {
 }
 
 func (handlesRenewCmd) Help() string {
-	return `The handles of files that release 0.1 made can be computed from cluster.toml. With one, a user can open a file although its directory is closed. This command gives all files new handles, also in snapshots, and releases all locks. It takes a moment for any number of files, and changes nothing in a cluster that has no such files.
+	return `In an upgraded cluster, the handles of the oldest files may be computable from cluster.toml; bfsd doctor says so. With one, a user can open a file although its directory is closed. This command gives all files new handles, also in snapshots, and releases all locks. It takes a moment for any number of files, and changes nothing in a cluster that has no such files.
 Unmount the file system on all client hosts first, and stop programs that use the Go package. On a mount that stays, open files and working directories go stale, and what they have not written is lost.`
 }
 
@@ -26,7 +26,7 @@ func (c handlesRenewCmd) operate(p *process, o *operator.Operator) error {
 		return err
 	}
 	if !computable {
-		fmt.Fprintln(p.stdout, "no file has a handle of release 0.1, so nothing was changed")
+		fmt.Fprintln(p.stdout, "no file has a handle that can be computed, so nothing was changed")
 		return nil
 	}
 	err = c.ask(p, "All files get new handles, and all locks are released. All client hosts must have unmounted: open files go stale, and lose what they have not written.")

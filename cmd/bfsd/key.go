@@ -1,13 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path/filepath"
-
-	"github.com/alecthomas/kong"
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
@@ -67,34 +64,14 @@ func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 
 // keyOwner names the member whose key is made or replaced.
 type keyOwner struct {
-	Member string     `arg:"" nonempty:"" help:"The gateway, backup key or operator: its name or number, as bfsd key show lists them."`
-	Flag   memberFlag `name:"member" hidden:"" nonempty:"" placeholder:"MEMBER" help:"The older form of the argument."`
-}
-
-func (k keyOwner) member() string { return cmp.Or(k.Member, string(k.Flag)) }
-
-// Validate is called by kong.
-func (k keyOwner) Validate() error {
-	if k.Member != "" && k.Flag != "" {
-		return errors.New("name the member once: leave out --member")
-	}
-	return nil
-}
-
-// memberFlag stands in for the command's argument.
-type memberFlag string
-
-// BeforeApply is called by kong if the flag is given.
-func (memberFlag) BeforeApply(c *kong.Context) error { //nolint:unparam // kong requires the result
-	c.Selected().Positional[0].Required = false
-	return nil
+	Member string `arg:"" nonempty:"" help:"The gateway, backup key or operator: its name or number, as bfsd key show lists them."`
 }
 
 type keyMakeCmd struct {
 	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
 	keyOwner
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
-	Out            string `name:"output" short:"o" aliases:"out" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
+	Out            string `name:"output" short:"o" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt it with the passphrase in this file's first line."`
 	NoEncrypt      bool   `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
 }
@@ -104,7 +81,7 @@ func (c keyMakeCmd) Run(p *process) error {
 	if err != nil {
 		return err
 	}
-	g, err := operator.Client(cluster, c.member())
+	g, err := operator.Client(cluster, c.Member)
 	if err != nil {
 		return err
 	}
@@ -139,7 +116,7 @@ type keyReplaceCmd struct {
 	yesFlag
 	Public    *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
 	Number    uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
-	Seal      string          `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Seal      string          `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 	NoEncrypt bool            `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
 }
 
@@ -156,7 +133,7 @@ func (c keyReplaceCmd) Run(p *process) error {
 		return err
 	}
 	defer o.Close()
-	r := &operator.Replacement{Member: c.member(), Public: c.Public, Number: c.Number, Passphrase: passphrase, ClearText: c.NoEncrypt}
+	r := &operator.Replacement{Member: c.Member, Public: c.Public, Number: c.Number, Passphrase: passphrase, ClearText: c.NoEncrypt}
 	r.Approve = func() error {
 		return c.ask(p, "This revokes the present key of "+terminal.Quote(r.Client.Name)+" at once. It cannot work until it has the new one.")
 	}

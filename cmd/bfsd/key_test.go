@@ -55,7 +55,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	operator := before.Clients[len(before.Clients)-1]
 	home := filepath.Join(m.admin, fmt.Sprintf("operator-%d", operator.ID))
 	th := m.rob(fmt.Sprintf("operator-%d", operator.ID))
-	out := m.key("replace", "--member", "operator")
+	out := m.key("replace", "operator")
 	if !strings.Contains(out, "durability is memory") {
 		t.Errorf("nothing is said of durability: %s", out)
 	}
@@ -80,18 +80,18 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 			t.Errorf("%v: exit code %d, and it does not say %q: %s%s", args, code, want, out, errs)
 		}
 	}
-	try("the replicas refuse the key", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "--member", "100")
-	try("has that number or name", "--config", path, "--member", "7777")
-	try("bfsd init --replace 2", "--config", path, "--member", "2")
-	try("bfsd init --replace 3", "--config", path, "--member", "replica-3")
-	try("goes with --number", "--config", path, "--member", "100", "--public", auth.GenerateKey().Public().String())
-	try("checksum", "--config", path, "--member", "100", "--number", "1", "--public", swapped(auth.GenerateKey().Public().String()))
-	try("the same key", "--config", path, "--member", "100", "--number", "1", "--public", before.Replicas[1].Key.String())
-	try("make number 2 with", "--config", path, "--member", strconv.Itoa(int(operator.ID)), "--number", "1", "--public", auth.GenerateKey().Public().String())
+	try("the replicas refuse the key", "--config", filepath.Join(th.dir, "cluster.toml"), "--key", filepath.Join(th.dir, "key"), "100")
+	try("has that number or name", "--config", path, "7777")
+	try("bfsd init --replace 2", "--config", path, "2")
+	try("bfsd init --replace 3", "--config", path, "replica-3")
+	try("goes with --number", "--config", path, "100", "--public", auth.GenerateKey().Public().String())
+	try("checksum", "--config", path, "100", "--number", "1", "--public", swapped(auth.GenerateKey().Public().String()))
+	try("the same key", "--config", path, "100", "--number", "1", "--public", before.Replicas[1].Key.String())
+	try("make number 2 with", "--config", path, strconv.Itoa(int(operator.ID)), "--number", "1", "--public", auth.GenerateKey().Public().String())
 
 	// A key is made on the machine that uses it.
 	next := filepath.Join(m.dirs[gatewayMachine], "next")
-	_, command, _ := strings.Cut(m.key("make", "--member", "100", "--number", "1", "--out", next), "  bfsd key replace --config cluster.toml ")
+	_, command, _ := strings.Cut(m.key("make", "100", "--number", "1", "--output", next), "  bfsd key replace --config cluster.toml ")
 	if out := m.key("replace", strings.Fields(command)...); !strings.Contains(out, "client 100, gateway, has key number 1") {
 		t.Error(out)
 	}
@@ -102,7 +102,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 
 	// Simulate an interruption right after the order: the key file and cluster.toml are still the old ones.
 	copyFile(t, path, filepath.Join(th.dir, "between.toml"))
-	m.key("replace", "--member", "backup")
+	m.key("replace", "backup")
 	backup := filepath.Join(m.admin, "backup-101")
 	for _, name := range [][2]string{{"key", "key.next"}, {"key.replaced-1", "key"}} {
 		if err := os.Rename(filepath.Join(backup, name[0]), filepath.Join(backup, name[1])); err != nil {
@@ -110,7 +110,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 		}
 	}
 	copyFile(t, filepath.Join(th.dir, "between.toml"), path)
-	m.key("replace", "--member", "backup")
+	m.key("replace", "backup")
 	after, err := config.Load(path)
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +119,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	if err != nil || got.Number != 1 || after.Clients[1].Key != got.Key.Public() || after.Clients[1].KeyNumber != 1 {
 		t.Errorf("the second attempt did not go on: %+v, %v, %+v", got, err, after.Clients[1])
 	}
-	code, _, errs := cliRun(t, "export", "--config", path, "--key", filepath.Join(backup, "key"), "--output", filepath.Join(t.TempDir(), "backup.tar"))
+	code, _, errs := cliRun(t, "backup", "create", "--config", path, "--key", filepath.Join(backup, "key"), "--output", filepath.Join(t.TempDir(), "backup.tar"))
 	if code != exit.OK {
 		t.Errorf("a backup with the new key: %d: %s", code, errs)
 	}

@@ -31,7 +31,7 @@ func upWithAFile(t *testing.T, s *harness.Site, dir string) *harness.Server {
 
 func expectTheFile(t *testing.T, dir string) {
 	t.Helper()
-	archive := cliOK(t, "export", "--config", filepath.Join(dir, "cluster.toml"), "--output", "-")
+	archive := cliOK(t, "backup", "create", "--config", filepath.Join(dir, "cluster.toml"), "--output", "-")
 	if !strings.Contains(archive, "the only copy") {
 		t.Error("the file is gone")
 	}

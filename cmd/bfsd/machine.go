@@ -31,7 +31,7 @@ type machineAddCmd struct {
 	Export      string   `required:"" nonempty:"" placeholder:"PATH" help:"The directory that it may use."`
 	ReadOnly    bool     `help:"It may change nothing there."`
 	Squash      string   `enum:"none,root,all" default:"root" help:"Which of its users become nobody: none, root or all (${default})."`
-	Via         []string `name:"front-end" aliases:"via" placeholder:"NAME" help:"The gateways or replicas that may serve it (default: those of bfsd tls enable)."`
+	Via         []string `name:"front-end" placeholder:"NAME" help:"The gateways or replicas that may serve it (default: those of bfsd tls enable)."`
 	Certificate string   `type:"path" placeholder:"FILE" help:"Authorize the key of this certificate, from your own CA, instead of making one."`
 }
 

@@ -56,7 +56,7 @@ type cli struct {
 	TLS          tlsCmd          `cmd:"" name:"tls" group:"limit" help:"Let a gateway or a replica offer NFS with TLS."`
 	Machine      machineCmd      `cmd:"" group:"limit" help:"List, authorize or revoke client hosts that mount with TLS and have no gateway."`
 	Quota        quotaCmd        `cmd:"" group:"limit" help:"Show or change how much users may own and directories may hold."`
-	Handles      handlesCmd      `cmd:"" group:"limit" help:"Replace the file handles that release 0.1 made."`
+	Handles      handlesCmd      `cmd:"" group:"limit" help:"Replace file handles that can be computed."`
 	Resize       resizeCmd       `cmd:"" group:"limit" help:"Resize the file system of a running cluster."`
 
 	Member   memberCmd   `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
@@ -67,13 +67,6 @@ type cli struct {
 	Bench benchCmd `cmd:"" group:"test" help:"Run the Andrew benchmark in mounted directories, and compare them."`
 	Plain plainCmd `cmd:"" group:"test" help:"Run the NFS server and file system without replication, as a baseline."`
 	Sim   simCmd   `cmd:"" group:"test" help:"Test simulated clusters under faults, each reproducible from a seed."`
-
-	// Earlier releases had these names.
-	Log       logCmd       `cmd:"" hidden:"" help:"The older name of bfsd audit log."`
-	LogPolicy logPolicyCmd `cmd:"" hidden:"" help:"The older name of bfsd audit policy."`
-
-	Export backupCreateCmd `cmd:"" hidden:"" help:"The older name of bfsd backup create."`
-	Import importCmd       `cmd:"" hidden:"" help:"The older name of bfsd backup restore, and with --check of bfsd backup verify."`
 
 	ShowVersion kong.VersionFlag `name:"version" help:"Print the version and build."`
 	LogLevel    slog.Level       `default:"WARN" env:"BFSD_LOG_LEVEL" placeholder:"LEVEL" help:"Lowest level to log: DEBUG, INFO, WARN (default) or ERROR."`

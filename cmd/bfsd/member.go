@@ -107,7 +107,7 @@ type newcomerFlags struct {
 	Port      int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
 	Listen    string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
 	Public    []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
-	Seal      string           `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+	Seal      string           `name:"encrypt" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
 	NoEncrypt bool             `xor:"join" help:"Write the new keys in clear text, although the old ones are encrypted."`
 }
 
@@ -177,7 +177,7 @@ func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 
 type memberMakeKeyCmd struct {
 	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
-	Out            string `name:"output" short:"o" aliases:"out" required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
+	Out            string `name:"output" short:"o" required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
 }
 

@@ -82,7 +82,7 @@ func TestMetricsAreAsDocumented(t *testing.T) {
 // waits until the replica with a status address has executed all that.
 func useQuotasAndSnapshots(t *testing.T, s *harness.Site, clusterFile, status string) {
 	t.Helper()
-	for _, command := range []string{"snapshot create first", "quota set --export / --bytes 1GiB --files 1000", "quota set --user 1000 --bytes 1MiB --files 10"} {
+	for _, command := range []string{"snapshot create first", "quota set --export / --max-bytes 1GiB --max-files 1000", "quota set --user 1000 --max-bytes 1MiB --max-files 10"} {
 		s.Run(append(strings.Fields(command), "--config", clusterFile)...)
 	}
 	var page string

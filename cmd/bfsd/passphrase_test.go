@@ -21,7 +21,7 @@ func TestAPassphraseThatOthersCanReadIsTold(t *testing.T) {
 		if err := os.Chmod(path, mode); err != nil {
 			t.Fatal(err)
 		}
-		for _, args := range [][]string{{"replica", "--id", "0", "--passphrase-file", path}, {"key", "replace", "--member", "gateway", "--seal", path}} {
+		for _, args := range [][]string{{"replica", "--id", "0", "--passphrase-file", path}, {"key", "replace", "gateway", "--encrypt", path}} {
 			_, _, errs := cliRun(t, append(args, "--config", path+".toml")...) // which does not exist
 			if strings.Contains(errs, "other users can read the passphrase") != told {
 				t.Errorf("with mode %v, %s says: %s", mode, args[0], errs)

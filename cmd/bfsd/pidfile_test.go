@@ -61,7 +61,7 @@ func TestLookingAtAStoppedReplicaChangesNothing(t *testing.T) {
 		if code, out, errs := cliRun(t, "fsck", "--config", conf, "--id", "0"); code != exit.OK {
 			t.Errorf("%s: fsck exits with %d: %s%s", what, code, out, errs)
 		}
-		if code, _, errs := cliRun(t, "export", "--config", conf, "--stopped", "0", "-o", "-"); code != exit.Failure || !strings.Contains(errs, "checkpoint") {
+		if code, _, errs := cliRun(t, "backup", "create", "--config", conf, "--stopped", "0", "-o", "-"); code != exit.Failure || !strings.Contains(errs, "checkpoint") {
 			t.Errorf("%s: export without a checkpoint exits with %d: %s", what, code, errs)
 		}
 		if after := listing(t, dir); after != before {

@@ -23,7 +23,6 @@ type putCmd struct {
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`
 	Yes            bool          `help:"Do not ask before --delete deletes most files. The command asks only in the foreground of a terminal."`
 	ClearExport    []string      `sep:"none" placeholder:"PATH" help:"Let --delete go on although this export keeps none of its files. An empty source is still refused. Repeat it for several exports."`
-	Force          bool          `hidden:"" help:"The older form of --yes together with --clear-export for every export. It also lets the target lose all its files."`
 	Exclude        []string      `sep:"none" placeholder:"PATTERN" help:"Neither copy, compare nor delete these names, as in rsync: *.o, cache/, /alice/tmp. Repeat it for several patterns. One that matches nothing gets a warning."`
 	DryRun         bool          `xor:"mode" help:"Change nothing, and tell whether the files fit, and what --delete would delete."`
 	Check          bool          `xor:"mode" help:"Change nothing, compare every byte, and name the files that differ. Those that only the cluster has fail it only with --delete."`
@@ -66,7 +65,7 @@ func (c putCmd) Run(p *process) error {
 
 	prints, answers, ended := make(chan func()), make(chan error), make(chan error)
 	o := put.Options{
-		Source: c.Source, Target: target, Delete: c.Delete, Force: c.Force, Clear: cleared, Exclude: exclude, Timeout: c.Timeout,
+		Source: c.Source, Target: target, Delete: c.Delete, Clear: cleared, Exclude: exclude, Timeout: c.Timeout,
 		Tell: func(text string) { prints <- func() { fmt.Fprintln(p.stderr, text) } },
 		Plan: func(text string) { prints <- func() { fmt.Fprintln(p.stdout, text) } },
 	}

@@ -8,7 +8,7 @@ import (
 
 type quotaSnapshotsCmd struct {
 	On   bool `xor:"on" help:"Let them count, as in a new cluster."`
-	Off  bool `xor:"on" help:"Let them count for no quota, as before release 0.11."`
+	Off  bool `xor:"on" help:"Let them count for no quota."`
 	JSON bool `name:"json" help:"Print one JSON object instead of text."`
 	operatorFlags
 }

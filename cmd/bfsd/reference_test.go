@@ -78,7 +78,6 @@ func commandReference(root *kong.Node) string {
 	for _, command := range commands {
 		r.writeCommand(command)
 	}
-	r.writeOlderNames(root)
 	return r.String()
 }
 
@@ -111,7 +110,6 @@ func (r *reference) writeIndex(commands []*kong.Node) {
 		r.paragraph("**" + group + "**")
 		r.table("command", "purpose", rows[group])
 	}
-	r.paragraph("The [older names](#older-names) of commands and flags still work.")
 }
 
 func (r *reference) writeSharedFlags(root *kong.Node) {
@@ -173,44 +171,6 @@ func (r *reference) writeCommand(command *kong.Node) {
 	}
 }
 
-func (r *reference) writeOlderNames(root *kong.Node) {
-	r.paragraph("## Older names")
-	r.paragraph("Scripts that use these names keep working, but the help and completion do not show them.")
-	var commands, flags []string
-	for _, command := range root.Leaves(false) {
-		if command.Hidden {
-			commands = append(commands, tableRow("`bfsd "+commandWords(command)+"`", markdown(command.Help)))
-		}
-	}
-	r.table("command", "meaning", commands)
-
-	type older struct{ name, meaning string }
-	var order []older
-	users := map[older][]string{}
-	add := func(flag older, command *kong.Node) {
-		if users[flag] == nil {
-			order = append(order, flag)
-		}
-		users[flag] = append(users[flag], commandWords(command))
-	}
-	for _, command := range root.Leaves(true) {
-		for _, flag := range command.Flags {
-			for _, alias := range flag.Aliases {
-				add(older{alias, "Now `--" + flag.Name + "`."}, command)
-			}
-			// The hidden flag of completion is for its scripts, and never had another use.
-			if flag.Hidden && command.Name != "completion" {
-				add(older{flag.Name, markdown(flag.Help)}, command)
-			}
-		}
-	}
-	slices.SortStableFunc(order, func(a, b older) int { return cmp.Compare(a.name, b.name) })
-	for _, flag := range order {
-		flags = append(flags, tableRow("`--"+flag.name+"` of "+strings.Join(users[flag], ", "), flag.meaning))
-	}
-	r.table("flag", "meaning", flags)
-}
-
 // commandWords returns the words that select a command.
 func commandWords(command *kong.Node) string {
 	if command.Parent.Parent == nil {
@@ -231,6 +191,9 @@ func flagRow(flag *kong.Flag) string {
 	name := "--" + flag.Name
 	if flag.Short != 0 {
 		name = "-" + string(flag.Short) + ", " + name
+	}
+	if flag.Tag.Negatable != "" {
+		name += ", --no-" + flag.Name
 	}
 	if !flag.IsBool() {
 		name += "=" + cmp.Or(strings.ReplaceAll(flag.Enum, ",", "|"), flag.FormatPlaceHolder())

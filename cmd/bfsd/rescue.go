@@ -24,8 +24,8 @@ type rescueBeginCmd struct {
 	Copies    []string `arg:"" optional:"" name:"copy" nonempty:"" help:"Each replica's cluster.toml, as NAME.toml. If the replicas have ever changed, also save each one's chain-* as NAME.chain."`
 	Dir       string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
 	Hosts     []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
-	User      string   `name:"ssh-user" aliases:"user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
-	Seal      string   `name:"encrypt" aliases:"seal" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line."`
+	User      string   `name:"ssh-user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
+	Seal      string   `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line."`
 	NoEncrypt bool     `xor:"encrypt" help:"Write the new key in clear text, although the old one beside a copy is encrypted."`
 }
 

@@ -37,7 +37,7 @@ func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
 func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
 	tier.Slow(t)
 	dir := filepath.Join(t.TempDir(), "c")
-	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--seal", passphraseFile(t))
+	code, out, errs := cliRun(t, "init", "--dir", dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--encrypt", passphraseFile(t))
 	if code != exit.OK {
 		t.Fatal(errs)
 	}
@@ -84,7 +84,7 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 			if member == "operator" {
 				tier.Long(t) // the order for an operator's own key has one real second
 			}
-			code, out, errs := cliRun(t, "key", "replace", "--config", config, "--member", member, "--passphrase-file", pass)
+			code, out, errs := cliRun(t, "key", "replace", "--config", config, member, "--passphrase-file", pass)
 			if code != exit.OK || !strings.Contains(out, "--passphrase-file") {
 				t.Errorf("exit code %d, or nobody learns how to use the new key:\n%s%s", code, out, errs)
 			}

@@ -25,20 +25,19 @@ type frontendFlags struct {
 	ReadTimeout time.Duration `default:"30s" placeholder:"TIME" help:"How long a read-only call waits for the replicas before the client is told to retry later (${default}). Changes wait as long as their connection lasts."`
 	Rpcbind     string        `enum:"off,serve,register" default:"off" help:"How clients of NFS 3 find the lock manager, whose port no mount option can give: off (they mount with nolock; NFS 4 needs none), serve (answer port 111 at the NFS address, as root) or register (with this machine's rpcbind)."`
 	ManageGIDs  bool          `name:"manage-gids" env:"BFSD_MANAGE_GIDS" help:"Look up each user's groups on this machine, in place of the 16 that a call can name."`
-	ACL4        string        `name:"nfs4-acl" env:"BFSD_NFS4_ACL" enum:"auto,on,off" default:"auto" help:"Whether nfs4_getfacl and nfs4_setfacl work: on, off, or auto (off in a cluster that was made before release 0.5). ACLs are enforced either way. With on, some versions of cp -p fail to a local disk."`
+	ACL4        string        `name:"nfs4-acl" env:"BFSD_NFS4_ACL" enum:"auto,on,off" default:"auto" help:"Whether nfs4_getfacl and nfs4_setfacl work: on, off, or auto (on, unless the cluster was made before bfsd had ACLs). ACLs are enforced either way. With on, some versions of cp -p fail to a local disk."`
 
 	TLS    string `name:"tls" env:"BFSD_TLS" enum:"auto,on,required,off" default:"auto" help:"Whether clients can mount with TLS: auto (they wait while there is no certificate), on (auto, and a missing certificate always raises the alert), required (on, and calls in the clear are refused) or off."`
 	TLSDir string `name:"tls-dir" env:"BFSD_TLS_DIR" placeholder:"DIR" help:"The directory with tls.crt, tls.key and ca.crt, the certificate authority (CA) of the client hosts (default: tls beside the key)."`
 
 	TrustLocalUsers bool `env:"BFSD_TRUST_LOCAL_USERS" help:"Let every user of this machine act as any user, also as root. Without this, on Linux, a program that connects by itself acts as the user who runs it."`
-	NoReservedPorts bool `help:"Accept calls that other hosts send from ports above 1023, as through NAT. Every account there can then act as any user. BFSD_RESERVED_PORTS=0 does the same."`
-	ReservedPorts   bool `hidden:"" default:"true" env:"BFSD_RESERVED_PORTS" help:"The opposite of --no-reserved-ports."`
+	ReservedPorts   bool `negatable:"" default:"true" env:"BFSD_RESERVED_PORTS" help:"Refuse calls that other hosts send from ports above 1023 (the default). --no-reserved-ports accepts them, as through NAT: every account there can then act as any user."`
 }
 
 func (f frontendFlags) frontend() server.Frontend {
 	return server.Frontend{
 		Kind: f.Frontend, ReadTimeout: f.ReadTimeout, Rpcbind: f.Rpcbind, ManageGIDs: f.ManageGIDs, ACL4: f.ACL4, TLS: f.TLS, TLSDir: f.TLSDir,
-		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, AnyPort: f.NoReservedPorts || !f.ReservedPorts},
+		Callers: callers.Policy{TrustLocalUsers: f.TrustLocalUsers, AnyPort: !f.ReservedPorts},
 	}
 }
 

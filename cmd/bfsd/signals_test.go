@@ -20,8 +20,8 @@ import (
 func TestASignalEndsACommandThatIsBlocked(t *testing.T) {
 	tier.Slow(t)
 	for line, signal := range map[string]syscall.Signal{
-		"import --check --no-trust pipe":                        syscall.SIGINT,
-		"export --config pipe --output -":                       syscall.SIGTERM,
+		"backup verify --no-trust pipe":                         syscall.SIGINT,
+		"backup create --config pipe --output -":                syscall.SIGTERM,
 		"init --dir new --hosts a,b,c,d --passphrase-file pipe": syscall.SIGTERM,
 	} {
 		t.Run(line, func(t *testing.T) {
@@ -141,7 +141,7 @@ func TestAnInterruptedExportStopsWriting(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	out := interrupting{interrupt: cancel}
-	code := run(ctx, []string{"export", "--config", filepath.Join(dir, "cluster.toml"), "--output", "-"}, &out, io.Discard)
+	code := run(ctx, []string{"backup", "create", "--config", filepath.Join(dir, "cluster.toml"), "--output", "-"}, &out, io.Discard)
 	if code != exit.Failure || out.writes != 1 {
 		t.Errorf("exit code %d after %d writes", code, out.writes)
 	}
@@ -150,7 +150,7 @@ func TestAnInterruptedExportStopsWriting(t *testing.T) {
 func TestAnInterruptedImportLeavesNoKeysOrFilesAndCanBeRepeated(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
-	args := []string{"import", "testdata/backup-1.tar.gz", "--no-trust", "--dir", dir, "--hosts", "a,b,c,d"}
+	args := []string{"backup", "restore", "testdata/backup-1.tar.gz", "--no-trust", "--dir", dir, "--hosts", "a,b,c,d"}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	if code := run(ctx, args, &interrupting{interrupt: cancel}, io.Discard); code != exit.Failure {

@@ -27,7 +27,7 @@ type statusCmd struct {
 
 func (statusCmd) Help() string {
 	return `Asks each replica at its status address, and warns if this machine cannot reach its peer address, which gateways and operators' commands need. A faulty replica may report anything, so trust only values that 2f+1 agree on.
-Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is unavailable, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow, or an upgrade awaits bfsd export-policy upgrade, or files of release 0.1 await new handles. With --watch it is 0.`
+Exit code 0: 2f+1 replicas work together, so the file system works; 4: it is unavailable, or depends on a replica that is accused of lying (a pause gets four times --timeout to end), or another cluster answers, or the replicas' names cannot be looked up; 1: the replicas have changed, and this machine cannot follow, or an upgrade awaits bfsd export-policy upgrade, or files await bfsd handles renew. With --watch it is 0.`
 }
 
 func (c statusCmd) Run(p *process) error {

@@ -15,7 +15,7 @@ import (
 // Commands that need a quorum say within seconds that no replica runs, and how to start them.
 func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 	tier.Long(t)
-	for _, command := range []string{"resize --max-bytes 8GiB", "gateway add desk", "key replace --member operator", "export --output " + filepath.Join(t.TempDir(), "backup")} {
+	for _, command := range []string{"resize --max-bytes 8GiB", "gateway add desk", "key replace operator", "backup create --output " + filepath.Join(t.TempDir(), "backup")} {
 		t.Run(strings.Fields(command)[0], func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(initCluster(t), "cluster.toml")

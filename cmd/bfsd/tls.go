@@ -21,7 +21,7 @@ type tlsCmd struct {
 // authorityFlags belong to the commands that use the authority's key.
 type authorityFlags struct {
 	operatorFlags
-	AuthorityPassphraseFile string `name:"ca-passphrase-file" aliases:"authority-passphrase-file" type:"path" placeholder:"FILE" help:"The passphrase of the CA's key, if the operator's key has another or none. From then on both have the same passphrase."`
+	AuthorityPassphraseFile string `name:"ca-passphrase-file" type:"path" placeholder:"FILE" help:"The passphrase of the CA's key, if the operator's key has another or none. From then on both have the same passphrase."`
 }
 
 func (c authorityFlags) adopt(o *operator.Operator) error {

@@ -74,7 +74,7 @@ func printAdmitted(p *process, o *operator.Operator) error {
 	return err
 }
 
-// upgrade decides on the policy of an earlier release, unless that may lock out somebody whom the
+// upgrade decides on the policy of an upgraded cluster, unless that may lock out somebody whom the
 // command line does not speak of.
 func (c upCmd) upgrade(p *process, o *operator.Operator, report doctor.Report, addr string, networks []string) (decided bool, err error) {
 	var u *operator.Upgrade

@@ -50,7 +50,7 @@ var otherWords = map[string]string{
 
 // argumentFlags are the flags for what newcomers write as an argument, by command.
 var argumentFlags = map[string]string{
-	"up": "dir", "replica": "id", "status": "config", "wait": "id", "export": "output", "backup create": "output", "resize": "max-bytes", "fsck": "id",
+	"up": "dir", "replica": "id", "status": "config", "wait": "id", "backup create": "output", "resize": "max-bytes", "fsck": "id",
 }
 
 // How kong refuses a command line.

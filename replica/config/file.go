@@ -19,7 +19,7 @@ import (
 const maxFile = 1 << 20
 
 // strictFrom is the first feature level of a new cluster whose file must not be ambiguous. Older
-// clusters may have run with such a file, so they must still start, and their backups be imported.
+// clusters may have run with such a file, so they must still start, and their backups be restored.
 const strictFrom = 4
 
 // Load reads and validates a cluster file.

@@ -107,7 +107,7 @@ func TestDeleteHandlesALargeDirectory(t *testing.T) {
 	m.deletes = true
 	m.must(Copy)
 	m.sh("rm -r *; touch $(seq 250)")
-	m.forces = true // no file stays
+	m.mounted = m.from + "/" // no file stays
 	m.must(Copy)
 	m.has(m.local(m.from).names())
 }

@@ -55,7 +55,6 @@ type Options struct {
 	Target  string // a clean, absolute path in the file system
 	Mode    Mode
 	Delete  bool                      // names that only Target has count as differences
-	Force   bool                      // Delete does not count its losses first; no message advises it
 	Clear   []string                  // paths of exports that Delete may leave without any of their files
 	Exclude Patterns                  // neither copied, compared nor deleted
 	Timeout time.Duration             // for the first answer; later calls wait for ever

@@ -37,7 +37,6 @@ type move struct {
 	stats   *Stats
 	timeout time.Duration
 	deletes bool
-	forces  bool
 	clears  []string
 	confirm func(string) error
 	exclude []string
@@ -80,7 +79,7 @@ func (m *move) try(mode Mode) (told string, err error) {
 		told += line + "\n"
 	}
 	o := Options{Source: cmp.Or(m.mounted, m.from), Target: "/to", Mode: mode, Delete: m.deletes, Exclude: exclude, Timeout: m.timeout, Tell: tell, Plan: tell}
-	o.Force, o.Confirm = m.forces, m.confirm
+	o.Confirm = m.confirm
 	o.Clear = m.clears
 	err = Run(m.Context(), m, o, m.stats)
 	if mode != Copy && m.changes.Load() > 0 {

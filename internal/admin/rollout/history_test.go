@@ -353,7 +353,7 @@ func (w *model) checkStep(served bool) {
 		}
 	}
 	if w.home.keys["backup"] == nil {
-		w.failf("rule 1: bfsd export has lost its key")
+		w.failf("rule 1: bfsd backup create has lost its key")
 	}
 	if served && !w.serves() && !w.run.Pause && !w.run.Restore {
 		w.failf("rule 2: the cluster has lost its quorum")

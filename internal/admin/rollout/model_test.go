@@ -85,7 +85,7 @@ func newModel(t *testing.T, n int) *model {
 	return w
 }
 
-// makeCluster is bfsd init, or bfsd import.
+// makeCluster is bfsd init, or bfsd backup restore.
 func (w *model) makeCluster(id byte, genesis *config.Genesis) {
 	c := &config.Cluster{
 		Version: config.Version, ID: auth.ClusterID{id}, Seed: config.Seed{1}, Durability: config.Disk,

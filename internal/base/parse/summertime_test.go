@@ -6,7 +6,7 @@ import (
 	_ "time/tzdata"
 )
 
-// The page of recovery feeds a time from the table of bfsd log into --since.
+// The page of recovery feeds a time from the table of bfsd audit log into --since.
 func TestSinceIncludesTheHourBeforeSummerTimeEnds(t *testing.T) {
 	zone, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {

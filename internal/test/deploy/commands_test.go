@@ -91,7 +91,7 @@ func TestDocumentedCommandsKeepKeysOutOfTheSourceTree(t *testing.T) {
 	for name, text := range texts {
 		for _, args := range documentedCommands(text) {
 			at := slices.Index(args, "--dir")
-			if at < 0 || at+1 == len(args) || args[0] != "init" && args[0] != "import" && args[0] != "up" {
+			if at < 0 || at+1 == len(args) || (args[0] != "init" && args[0] != "up") {
 				continue
 			}
 			found++

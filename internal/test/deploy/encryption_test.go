@@ -56,7 +56,7 @@ func TestEncryptedFilesStaySecretFromReplicas(t *testing.T) {
 	a.sees("restored files", readPapers, "confidential-small")
 	a.types(shut)
 
-	o.operate("bfsd export --key backup-102/key --output backup.tar\nbfsd wait")
+	o.operate("bfsd backup create --key backup-102/key --output backup.tar\nbfsd wait")
 	o.stop()
 	for _, place := range []string{"replica-0", "replica-1", "replica-2", "replica-3", "backup.tar"} {
 		stored := bytesBelow(t, filepath.Join(o.dir, place))

@@ -105,7 +105,7 @@ func TestGuide(t *testing.T) {
 	l.operate(tree, recoveryPage(t)["The mount hangs"][0])
 	l.agree(tree, 0, 1, 2, 3)
 
-	l.operate(tree, "bfsd gateway remove laptop\nbfsd key replace --member desk\nbfsd tls enable desk desk.example")
+	l.operate(tree, "bfsd gateway remove laptop\nbfsd key replace desk\nbfsd tls enable desk desk.example")
 	l.set(tree, "view_change_timeout_ms", "600")
 	l.operate(tree, parts["rolling"][0])
 	l.sh(desk, "test -s /etc/bfsd/gateway/tls/tls.key")

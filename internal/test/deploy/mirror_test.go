@@ -49,7 +49,7 @@ func TestTheMirrorServiceOutlastsAnOutage(t *testing.T) {
 	awaitLines(2, "signed by") // the first run may have begun earlier
 
 	mirror.Stop() // which demands exit code 0
-	c.run("export", "--mirror", c.dir+"-mirror", "--trust", filepath.Join(c.dir, "cluster.toml"),
+	c.run("backup", "create", "--mirror", c.dir+"-mirror", "--trust", filepath.Join(c.dir, "cluster.toml"),
 		"--snapshot", "later", "--output", filepath.Join(c.dir, "later.tar"))
 	p.await(alert + " and on (instance) up == 0")
 }

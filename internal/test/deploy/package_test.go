@@ -85,9 +85,9 @@ func checkManual(t *testing.T, prefix string) {
 	if len(commands) < 30 {
 		t.Fatalf("found only the commands %q", commands)
 	}
-	// The older name leads to the page of audit, whose examples have a line each.
-	if page := outputOf(t, "zcat", filepath.Join(prefix, "share/man/man1/bfsd-log.1.gz")); !strings.Contains(page, "\n.br\nbfsd audit log ") {
-		t.Errorf("the page bfsd-log has no example of bfsd audit log on a line of its own:\n%s", page)
+	// A subcommand's name leads to the page of audit, whose examples have a line each.
+	if page := outputOf(t, "zcat", filepath.Join(prefix, "share/man/man1/bfsd-audit-log.1.gz")); !strings.Contains(page, "\n.br\nbfsd audit log ") {
+		t.Errorf("the page bfsd-audit-log has no example of bfsd audit log on a line of its own:\n%s", page)
 	}
 	flags := regexp.MustCompile(`--[a-z][a-z-]+`)
 	for _, command := range commands {

@@ -44,8 +44,8 @@ func (r *rescuer) livePast() {
 	r.do("bfsd wait")
 
 	kit.Write(r.t, r.hosts[obedientHost].files+"/etc/systemd/system/laptop.service", laptopUnit, 0o644)
-	r.do("bfsd gateway add laptop --squash none; for name in desk laptop backup; do bfsd key replace --member $name; done")
-	r.do("bfsd tls enable laptop laptop.example; bfsd machine add office --export / --via laptop")
+	r.do("bfsd gateway add laptop --squash none; for name in desk laptop backup; do bfsd key replace $name; done")
+	r.do("bfsd tls enable laptop laptop.example; bfsd machine add office --export / --front-end laptop")
 	r.do("mkdir /root/laptop /root/job; mv gateway-103/tls /root/laptop; mv machine-office /root")
 	r.renewByHand(".", "gateway-103", "backup-101")
 	if r.hasDesk() {
@@ -73,7 +73,7 @@ func (r *rescuer) checkMachines() {
 		r.sh(desk, "dd if=/mnt/bfsd/home/alice iflag=direct | grep 'only copy'; touch /mnt/bfsd")
 	}
 	r.checkOffice()
-	r.do("cd /root/job; bfsd export --key key --force --output last.tar; tar -xOf last.tar bfsd-backup/files/home/alice | grep 'only copy'")
+	r.do("cd /root/job; bfsd backup create --key key --force --output last.tar; tar -xOf last.tar bfsd-backup/files/home/alice | grep 'only copy'")
 	r.await(`ssh mirror.example 'journalctl _PID=$(systemctl show -p MainPID bfsd-mirror | cut -d = -f 2)' | grep 'signed by'`)
 }
 

@@ -163,7 +163,7 @@ func (m *systemdMachine) powerOff() {
 func (m *systemdMachine) checkSaved(files ...string) {
 	m.t.Helper()
 	archive := filepath.Join(m.t.TempDir(), "backup.tar")
-	m.site.Run("export", "--config", m.config(), "--key", filepath.Join(m.cluster, "backup-101/key"), "--output", archive)
+	m.site.Run("backup", "create", "--config", m.config(), "--key", filepath.Join(m.cluster, "backup-101/key"), "--output", archive)
 	saved := untar(m.t, []byte(kit.Read(m.t, archive)))
 	for _, file := range files {
 		if got := string(saved["bfsd-backup/files/"+file].content); got != "saved\n" {

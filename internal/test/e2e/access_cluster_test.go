@@ -83,8 +83,8 @@ func newAdministered(t *testing.T) *administered {
 		"tls enable hub files.example",
 		"machine add desk --export /home", "machine add lap --export /secret", "machine remove lap",
 		"machine add own --export /home --read-only --certificate " + c.machineFiles("own") + ".crt",
-		"tls enable replica-3 files.example", "machine add direct --export /secret --via replica-3",
-		"quota set --export /home --bytes 1MiB",
+		"tls enable replica-3 files.example", "machine add direct --export /secret --front-end replica-3",
+		"quota set --export /home --max-bytes 1MiB",
 	} {
 		c.bfsd(line)
 	}
@@ -226,7 +226,7 @@ func (c *administered) rebuildHub() string {
 	hubRefused, operatorRefused := c.keepKey("hub"), c.keepKey("operator")
 	c.gateway.Kill()
 	c.must(os.RemoveAll(c.hubFile(".")))
-	said := c.bfsd("key replace --member operator") + c.bfsd("key replace --member hub")
+	said := c.bfsd("key replace operator") + c.bfsd("key replace hub")
 	hubRefused()
 	operatorRefused()
 	c.startHub()

@@ -73,15 +73,15 @@ var accessCommands = []accessCommand{
 		},
 	},
 	{
-		name: "machine add", do: typed("machine add lap --export /home/ann --read-only --via hub"),
+		name: "machine add", do: typed("machine add lap --export /home/ann --read-only --front-end hub"),
 		says:    []string{"lap may read /home/ann", "the quota of /home no longer limits anybody in /home/ann"},
 		changes: accessFacts{"lap /home/ann": "reads", "quota /home/ann": ""},
 		undo:    typed("machine remove lap"),
 	},
 	{
-		name: "quota set", do: typed("quota set --export /home/ann --bytes 2MiB"), says: []string{"/home/ann"},
+		name: "quota set", do: typed("quota set --export /home/ann --max-bytes 2MiB"), says: []string{"/home/ann"},
 		changes: accessFacts{"quota /home/ann": "2 MiB"},
-		undo:    typed("quota set --export /home/ann --bytes none"),
+		undo:    typed("quota set --export /home/ann --max-bytes none"),
 	},
 	{
 		name: "export-policy set", do: editPolicy(`\z`, "\n[[export]]\npath = '/home/bob'\nfront_ends = ['(none)']\n"),
@@ -93,14 +93,14 @@ var accessCommands = []accessCommand{
 		name: "quota off", do: typed("quota off"), says: []string{"quota"},
 		changes: accessFacts{"quota /home": "", "quota /home/ann": ""},
 		undo: func(c *administered) string {
-			return c.bfsd("quota set --export /home --bytes 1MiB") + c.bfsd("quota set --export /home/ann --bytes 2MiB")
+			return c.bfsd("quota set --export /home --max-bytes 1MiB") + c.bfsd("quota set --export /home/ann --max-bytes 2MiB")
 		},
 	},
 	{
 		name: "machine remove", do: typed("machine remove desk"), says: []string{"no longer names desk"},
 		changes: accessFacts{"desk /home": "", "desk /home/ann": ""},
 		again:   typedInVain("machine remove desk"),
-		undo:    typed("machine add desk --export /home --via hub"),
+		undo:    typed("machine add desk --export /home --front-end hub"),
 	},
 	{
 		name: "gateway add", do: typed("gateway add third"), says: []string{"accept", "third"},
@@ -127,7 +127,7 @@ var accessCommands = []accessCommand{
 	{name: "key replace", says: []string{"hub " + needsCertificate}, do: (*administered).rebuildHub},
 	{name: "key make", says: []string{"has key number"}, do: func(c *administered) string {
 		key := filepath.Join(c.T.TempDir(), "key")
-		_, line, _ := strings.Cut(c.bfsd("key make --member hub --out", key, "--number", fmt.Sprint(c.hub().KeyNumber+1)), "--config cluster.toml")
+		_, line, _ := strings.Cut(c.bfsd("key make hub --output", key, "--number", fmt.Sprint(c.hub().KeyNumber+1)), "--config cluster.toml")
 		c.gateway.Stop()
 		defer c.startHub()
 		c.must(os.Rename(key, c.hubFile("key")))
@@ -135,7 +135,7 @@ var accessCommands = []accessCommand{
 	}},
 	{name: "member rotate-keys", do: typed("member rotate-keys"), says: []string{"not connected: third.", "Done"}},
 	{name: "member make-key,member cancel", says: []string{"replica-3 " + needsCertificate, "dropped"}, do: func(c *administered) string {
-		_, key, _ := strings.Cut(c.bfsd("member make-key --out", filepath.Join(c.T.TempDir(), "key")), "--public")
+		_, key, _ := strings.Cut(c.bfsd("member make-key --output", filepath.Join(c.T.TempDir(), "key")), "--public")
 		return c.bfsd("member replace 3 --prepare --host "+spareHost+" --public "+key) + c.bfsd("member cancel")
 	}},
 	{name: "member grow", do: changeMembers("grow --hosts HERE,HERE,HERE")},
@@ -161,7 +161,7 @@ var otherCommands = []string{
 func editPolicy(pattern, with string) adminStep {
 	return func(c *administered) string {
 		policy := regexp.MustCompile(pattern).ReplaceAllString(c.bfsd("export-policy show"), with)
-		return c.bfsd("export-policy set --open", kit.Write(c.T, filepath.Join(c.T.TempDir(), "policy.toml"), policy, 0o644))
+		return c.bfsd("export-policy set --force", kit.Write(c.T, filepath.Join(c.T.TempDir(), "policy.toml"), policy, 0o644))
 	}
 }
 

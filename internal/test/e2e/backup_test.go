@@ -25,9 +25,9 @@ func TestAKernelMountOfABackupShowsTheSameTree(t *testing.T) {
 		chown -R 1234:5678 cgi; chmod 4711 cgi/child.go; ln cgi/child.go hard; ln -s cgi/none soft; mkfifo fifo; mknod null c 1 3
 		touch -d '1999-12-31 23:59:59.123456789' cgi/host.go; truncate -s 3G sparse; sync`, src, mnt, mnt))
 	work := startCopies(s, g, mnt, "errors", "copy", rest())
-	s.Run("export", "--config", filepath.Join(dir, "cluster.toml"), "--output", archive)
+	s.Run("backup", "create", "--config", filepath.Join(dir, "cluster.toml"), "--output", archive)
 	work.stop()
-	s.Run(append([]string{"import", archive, "--trust", filepath.Join(dir, "cluster.toml")}, s.Placement(fresh)...)...)
+	s.Run(append([]string{"backup", "restore", archive, "--trust", filepath.Join(dir, "cluster.toml")}, s.Placement(fresh)...)...)
 	const port = harness.Port + 1000
 	harness.StartUp(s, fresh, "--nfs", s.Addr(port), "--status", s.Addr(port+49))
 	other := s.Mount(g, port)

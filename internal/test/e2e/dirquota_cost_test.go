@@ -63,9 +63,9 @@ func BenchmarkAndrewInsideQuotas(b *testing.B) {
 	volumes := tier.Size(b, 10_000)
 	free, limited := startWithVolumes(b, volumes), startWithVolumes(b, volumes)
 	runFree, runLimited := free.andrewIn(project), limited.andrewIn(project)
-	limited.bfsd("quota set --dir /volumes --bytes 3GiB")
-	limited.bfsd("quota set --each /volumes --bytes 2GiB")
-	limited.bfsd("quota set --bytes 1GiB --dir", project)
+	limited.bfsd("quota set --dir /volumes --max-bytes 3GiB")
+	limited.bfsd("quota set --each /volumes --max-bytes 2GiB")
+	limited.bfsd("quota set --max-bytes 1GiB --dir", project)
 	if got := len(limited.quotas()); got != volumes+2 {
 		b.Fatalf("there are %d quotas, want %d", got, volumes+2)
 	}
@@ -108,7 +108,7 @@ func BenchmarkQuotaOnColdFiles(b *testing.B) {
 
 		_, stop = c.Load(c.nfs, 0)
 		began := time.Now()
-		c.bfsd("quota set --dir /home --bytes 1TiB")
+		c.bfsd("quota set --dir /home --max-bytes 1TiB")
 		counting += time.Since(began)
 		longest = max(longest, stop())
 		c.quotaEqualsDu("/home")

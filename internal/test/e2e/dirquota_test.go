@@ -146,7 +146,7 @@ func TestJobsFinishAfterTheirDirectorysQuotaIsRaised(t *testing.T) {
 				return harness.RunScript(t, guest, fmt.Sprintf("tree=/mnt/tree outside=%[1]s-outside; cd %[1]s\n%s", mnt+dir, script))
 			}
 			harness.RunScript(t, guest, fmt.Sprintf("mkdir %[1]s; cp -r /mnt/tree %[1]s-outside", first+dir))
-			c.bfsd("quota set --bytes 2MiB --dir", dir)
+			c.bfsd("quota set --max-bytes 2MiB --dir", dir)
 
 			says(t, in(first, "! ("+job.run+") 2>&1"), "quota exceeded")
 			in(second, job.refused)
@@ -155,7 +155,7 @@ func TestJobsFinishAfterTheirDirectorysQuotaIsRaised(t *testing.T) {
 			}
 			c.dfEqualsQuota(guest, second+dir, dir)
 
-			c.bfsd("quota set --bytes 8MiB --dir", dir)
+			c.bfsd("quota set --max-bytes 8MiB --dir", dir)
 			in(second, cmp.Or(job.again, job.run))
 			in(firstAgain, job.finished)
 			c.dfEqualsQuota(guest, first+dir, dir)
@@ -181,7 +181,7 @@ func TestAMountedVolumeHasTheSizeOfItsClass(t *testing.T) {
 		return fmt.Sprintf("dd if=/dev/zero of=%s bs=1M count=%d conv=fsync 2>&1", file, mib)
 	}
 	run("mkdir -p " + c.Mount(guest, harness.Port) + "/volumes/2mi/pvc-earlier")
-	c.bfsd("quota set --each /volumes/2mi --bytes 2MiB")
+	c.bfsd("quota set --each /volumes/2mi --max-bytes 2MiB")
 	share := c.mountUncached(guest, 4, harness.Port, "/volumes/2mi")
 	run("mkdir -m 777 " + share + "/pvc-later")
 
@@ -196,10 +196,10 @@ func TestAMountedVolumeHasTheSizeOfItsClass(t *testing.T) {
 		says(t, run("! "+write(mnt+"/more", 2)), "quota exceeded")
 	}
 
-	c.bfsd("quota set --bytes 5MiB --dir", later)
+	c.bfsd("quota set --max-bytes 5MiB --dir", later)
 	run(write(mounts[later]+"/more", 2))
 	says(t, run("! "+write(mounts[earlier]+"/more", 2)), "quota exceeded")
-	c.bfsd("quota set --bytes 3MiB --dir /volumes") // which the two exceed together
+	c.bfsd("quota set --max-bytes 3MiB --dir /volumes") // which the two exceed together
 	if df := strings.Fields(run("df -m --output=size,avail " + mounts[later] + " | tail -n 1")); !slices.Equal(df, []string{"4", "0"}) {
 		t.Errorf("df shows %v MiB in all and free, want the volume's own use, which is just over 3, and 0", df)
 	}

@@ -85,7 +85,7 @@ func TestDuNamesWhatFillsTheCluster(t *testing.T) {
 	rowOf(t, c.bfsd("du --by user"), "1 0 bytes 0 bytes 1001$") // it needs no quota
 	says(t, c.exits(1, "du", mnt), "no such directory")
 
-	c.bfsd("quota set --user 1000 --bytes 1200KiB")
+	c.bfsd("quota set --user 1000 --max-bytes 1200KiB")
 	for hour := range 7 {
 		as(1000, "rm -rf job/run; mkdir job/run; head -c 1M /dev/urandom >job/run/state")
 		c.bfsd(fmt.Sprint("snapshot create h", hour))

@@ -103,11 +103,11 @@ func (c *cluster) emptyCaches() {
 }
 
 var historySearches = []struct{ name, command string }{
-	{"file", "log /home/user0/project7/chapter0"},
-	{"tree", "log /home/user0"},
-	{"summary", "log --summary"},
-	{"gateway", "log --gateway b"},
-	{"all", "log"},
+	{"file", "audit log /home/user0/project7/chapter0"},
+	{"tree", "audit log /home/user0"},
+	{"summary", "audit log --summary"},
+	{"gateway", "audit log --front-end b"},
+	{"all", "audit log"},
 }
 
 // searchHistory runs a search that must succeed, and print more than a heading.
@@ -127,7 +127,7 @@ func (c *cluster) searchHistory(command string) (lines int) {
 func (c *cluster) newestRecords() string {
 	c.T.Helper()
 	const count = 1000
-	records := regexp.MustCompile(`.* /home/user.*\n`).FindAllString(c.bfsd("log"), -1)
+	records := regexp.MustCompile(`.* /home/user.*\n`).FindAllString(c.bfsd("audit log"), -1)
 	if len(records) < count {
 		c.T.Fatalf("the history has %d records, want at least %d", len(records), count)
 	}
@@ -140,10 +140,10 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	c := startWithFullHistory(t, tier.Stretch(1, 4))
 	before := c.newestRecords()
 	tar, mirror := filepath.Join(t.TempDir(), "backup.tar"), filepath.Join(t.TempDir(), "mirror")
-	c.bfsd("export --output", tar)
+	c.bfsd("backup create --output", tar)
 	c.bfsd("mirror --dir", mirror)
 	for _, saved := range []string{tar, mirror} {
-		c.must(c.Command(t.Context(), "import", "--check", saved, "--trust", c.config()).Run())
+		c.must(c.Command(t.Context(), "backup", "verify", saved, "--trust", c.config()).Run())
 	}
 	c.running[3].Kill()
 	c.must(os.RemoveAll(filepath.Join(clusterdir.Replica(c.dir, 3), "store")))
@@ -158,8 +158,8 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	c.startReplica(2)
 	c.wait()
 
-	t.Log(c.bfsd("log-policy"))
-	says(t, c.bfsd("log --summary"), "the audit log was full", "(unknown)")
+	t.Log(c.bfsd("audit policy"))
+	says(t, c.bfsd("audit log --summary"), "the audit log was full", "(unknown)")
 	_, stop := c.Load(c.nfs, tier.Stretch(harness.Rest, 0))
 	defer stop()
 	for _, search := range historySearches {

@@ -61,7 +61,7 @@ func TestTheBadNight(t *testing.T) {
 		script := fmt.Sprintf(`cd %s; bfsd() { %s "$@"; }; %s`, c.dir, c.program, strings.NewReplacer(words...).Replace(blocks[block][1]))
 		return kit.Output(t, c.Program(t.Context(), "sh", "-ec", script))
 	}
-	busiest := strings.Fields(strings.Split(c.bfsd("log --summary --since 2d"), "\n")[1])
+	busiest := strings.Fields(strings.Split(c.bfsd("audit log --summary --since 2d"), "\n")[1])
 	if busiest[0] != "laptop" || busiest[2] != "1002" || busiest[5] != "10" {
 		t.Fatalf("the summary begins with %q", busiest)
 	}
@@ -88,15 +88,15 @@ func TestTheBadNight(t *testing.T) {
 
 	awaitNextSecond(t)
 	lab("touch . ann; echo garbage >ann/budget; mv ann old; rm -r old")
-	rowOf(t, c.bfsd("log /home/ann/budget --since 1h"), `lab \S+ 1003 removed /home/old/budget`)
-	says(t, c.bfsd("log /home/ann/budget --user 1003 --until 1h"), "no such change")
-	says(t, c.bfsd("log --gateway lapptop"), "it has records of desk, laptop, lab")
-	says(t, c.bfsd("log /home/anne/budget"), "the cluster has no", `"anne"`)
-	says(t, c.bfsd("log --gateway (commands) --since yesterday"), "snapshot create noon")
-	says(t, c.bfsd("log-policy"), "it has lost no record")
+	rowOf(t, c.bfsd("audit log /home/ann/budget --since 1h"), `lab \S+ 1003 removed /home/old/budget`)
+	says(t, c.bfsd("audit log /home/ann/budget --user 1003 --until 1h"), "no such change")
+	says(t, c.bfsd("audit log --front-end lapptop"), "it has records of desk, laptop, lab")
+	says(t, c.bfsd("audit log /home/anne/budget"), "the cluster has no", `"anne"`)
+	says(t, c.bfsd("audit log --front-end (commands) --since yesterday"), "snapshot create noon")
+	says(t, c.bfsd("audit policy"), "it has lost no record")
 	c.bfsd("gateway add curious")
-	says(t, c.exits(1, "log --key", harness.KeyPath(c.dir, 105)), "key of an operator or a backup")
-	for line := range strings.Lines(c.bfsd("log --json --key", filepath.Join(c.dir, "backup-103", "key"))) {
+	says(t, c.exits(1, "audit log --key", harness.KeyPath(c.dir, 105)), "key of an operator or a backup")
+	for line := range strings.Lines(c.bfsd("audit log --json --key", filepath.Join(c.dir, "backup-103", "key"))) {
 		if !json.Valid([]byte(line)) {
 			t.Errorf("%q is no JSON", line)
 		}
@@ -114,7 +114,7 @@ func TestTheBadNight(t *testing.T) {
 	again := rowOf(t, types(0), "1003 wrote /home/ann/budget")
 	rowOf(t, types(2, "GATEWAY", again[3], "TIME", strings.Join(again[:3], " ")), `lab.* \(unknown\)`)
 	c.bfsd("snapshot delete", undo)
-	rowOf(t, c.bfsd("log --summary --gateway lab --since", again[0]+"T"+again[1]), `lab.* \(unknown\)`)
+	rowOf(t, c.bfsd("audit log --summary --front-end lab --since", again[0]+"T"+again[1]), `lab.* \(unknown\)`)
 	says(t, look("evening"), "figures")
 	types(5, "NAME", "evening")
 	if after := desk(contents); after != before {
@@ -122,7 +122,7 @@ func TestTheBadNight(t *testing.T) {
 	}
 
 	c.bfsd("member rotate-keys --despite 2")
-	says(t, c.bfsd("log --gateway operator"), "gateway remove laptop", "snapshot restore evening /home", "member: the replicas change")
+	says(t, c.bfsd("audit log --front-end operator"), "gateway remove laptop", "snapshot restore evening /home", "member: the replicas change")
 }
 
 // awaitNextSecond separates changes in the table, whose times have whole seconds.

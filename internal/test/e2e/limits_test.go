@@ -37,7 +37,7 @@ func TestJobsThatRanOutOfSpaceCanBeCompleted(t *testing.T) {
 	harness.RunScript(t, g, "mkdir -m 777 /mnt/local "+root+"/other; cat >/mnt/jobs <<'END'\n"+limitJobs+"END")
 	c.ReplaceExports(c.dir, "[[export]]\npath = '/'\n"+harness.Guests+"[[export]]\npath = '/other'\n"+harness.Guests)
 	other, view := mount("/other"), mount("/")
-	c.bfsd("quota set --user 1000 --bytes 50MiB")
+	c.bfsd("quota set --user 1000 --max-bytes 50MiB")
 
 	for i, limit := range []struct{ name, message string }{{"quota", "quota exceeded"}, {"full", "No space left"}} {
 		uid := 1000 + i

@@ -116,7 +116,7 @@ func TestAChangeOfReplicasWaitsForNoDeadOne(t *testing.T) {
 	c.types("member rotate-keys --despite 3", "not connected: gateway", "Replica 3 keeps its key", "An old key of replica 0 is not erased: delete")
 
 	machine := c.carry()
-	_, key, _ := strings.Cut(c.Run("member", "make-key", "--config", c.config(), "--out", filepath.Join(machine, "replica-3", "key")), "--public")
+	_, key, _ := strings.Cut(c.Run("member", "make-key", "--config", c.config(), "--output", filepath.Join(machine, "replica-3", "key")), "--public")
 	c.startMember("3", before.Replicas[3].Peer, machine)
 	c.types("member replace 3 --host " + c.Host() + " --public " + key)
 	for id, r := range c.expect(2, 4).Replicas {
@@ -132,8 +132,8 @@ func TestANewOperatorChangesTheReplicas(t *testing.T) {
 	takeTurn(t)
 	c := startChanging(t)
 	stale := c.elsewhere()
-	c.types("key replace --member operator")
-	c.types("gateway add second --operator")
+	c.types("key replace operator")
+	c.types("operator add second")
 	c.types("member rotate-keys --key " + filepath.Join(c.dir, "operator-103", "key"))
 	stale.expect(1, 4)
 }

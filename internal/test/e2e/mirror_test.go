@@ -210,7 +210,7 @@ func (m *mirrored) replacesTheCluster() {
 		m.T.Errorf("the files (-lost +restored):\n%s", diff)
 	}
 	restored("tar -xOf " + m.home + "/last.tar bfsd-backup/files/sparse | cmp - sparse; echo life >team/new")
-	m.there(0, "import --check last.tar --trust cluster.toml", "of epoch 2")
+	m.there(0, "backup verify last.tar --trust cluster.toml", "of epoch 2")
 
 	m.there(1, "mirror --dir mirror --config "+imported, "another file system")
 	m.there(5, "fsck --mirror mirror --trust "+imported, "is of cluster")

@@ -19,8 +19,8 @@ func TestCommandsWorkWithTheirKeysOnAnNFSMount(t *testing.T) {
 	harness.RunScript(t, g, fmt.Sprintf(`bfsd=%s; from=%s; cd %s
 		cp -a $from/cluster.toml $from/operator-102 $from/backup-101 .
 		$bfsd snapshot create monday
-		$bfsd export --output monday.tar
-		$bfsd import monday.tar --dir new --hosts a,b,c,d
+		$bfsd backup create --output monday.tar
+		$bfsd backup restore monday.tar --dir new --hosts a,b,c,d
 
 		mkdir replica-1
 		exec 8<>operator-102/key 9<>replica-1/lock

@@ -215,7 +215,7 @@ func excludeEachOther(holder, waiter desk) {
 
 func seeOwnQuota(a, b desk) {
 	const user, df = "setpriv --reuid 1234 --regid 1234 --clear-groups ", "df -m --output=size,avail ."
-	a.c.bfsd("quota set --user 1234 --bytes 2MiB")
+	a.c.bfsd("quota set --user 1234 --max-bytes 2MiB")
 	a.prints(user+df, "1M-blocks Avail 2 2")
 	a.prints(user+"fallocate -l 1M reserved; "+user+df, "1M-blocks Avail 2 1")
 	says(a.t, a.sh("! "+user+"dd if=/dev/zero of=f bs=256k count=5 oflag=direct 2>&1"), "quota exceeded")

@@ -16,7 +16,7 @@ func (c *cluster) limitFiles(addr string) {
 	if out := c.bfsd("quota show"); !strings.Contains(out, "there are no quotas") {
 		c.T.Errorf("quota show says: %s", out)
 	}
-	if out := c.bfsd(fmt.Sprint("quota set --user ", uid, " --files ", most)); !strings.Contains(out, "1234     0 bytes  default   0       3\n") {
+	if out := c.bfsd(fmt.Sprint("quota set --user ", uid, " --max-files ", most)); !strings.Contains(out, "1234     0 bytes  default   0       3\n") {
 		c.T.Errorf("quota set says: %s", out)
 	}
 	client, err := nfsclient.Dial(c.T.Context(), addr)

@@ -19,7 +19,7 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// Users' scripts read the fields of a release's status. Their command lines are parsed in cmd/bfsd.
+// Users' scripts read the fields of a release's status. bfsd deploy does so too, before an upgrade.
 func TestTheStatusFieldsOfEachReleaseRemain(t *testing.T) {
 	tier.Check(t)
 	for _, commit := range releases.Commits() {
@@ -40,7 +40,7 @@ var neededFlags = map[string][]string{
 	"gateway add mover": {"--squash", "none"},
 	"machine add lap":   {"--export", "/"},
 
-	"import first.tar.zst --check": {"--no-trust"},
+	"backup verify first.tar.zst":  {"--no-trust"},
 	"snapshot restore first":       {"/"},
 	"snapshot restore first --yes": {"/"},
 }

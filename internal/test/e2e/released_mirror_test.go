@@ -75,8 +75,8 @@ func mirrorGoesOn(t *testing.T, r release) {
 		t.Helper()
 		s, archive := harness.Local(t), filepath.Join(t.TempDir(), "mirror.tar")
 		says(t, s.Run("fsck", "--mirror", mirror, "--trust", trusted), ": sound")
-		s.Run("export", "--mirror", mirror, "--trust", trusted, "--output", archive)
-		s.Run("import", "--check", archive, "--trust", trusted)
+		s.Run("backup", "create", "--mirror", mirror, "--trust", trusted, "--output", archive)
+		s.Run("backup", "verify", archive, "--trust", trusted)
 		return archivedFiles(t, archive)
 	}
 	then := archivedFiles(t, filepath.Join(r.dir, "..", "backup.tar"))

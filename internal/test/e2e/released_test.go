@@ -254,7 +254,7 @@ func (r release) compareHistory(t *testing.T, s *harness.Site, file string) {
 	if then == "" {
 		return
 	}
-	want, got := changesIn(t, then), changesIn(t, s.Run("log", "--json", "--config", file))
+	want, got := changesIn(t, then), changesIn(t, s.Run("audit", "log", "--json", "--config", file))
 	got = got[:min(len(got), len(want))] // later ones may follow
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the history (-then +now):\n%s", diff)
@@ -271,7 +271,7 @@ func (r release) isCopiedTo(t *testing.T, file string) bool {
 	return now.ID == then.ID
 }
 
-// changesIn parses the output of bfsd log --json, whose times are in the local zone.
+// changesIn parses the output of bfsd audit log --json, whose times are in the local zone.
 func changesIn(t *testing.T, lines string) (changes []map[string]any) {
 	t.Helper()
 	for line := range strings.Lines(lines) {
@@ -344,7 +344,7 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	r.compareDirQuotas(t, u)
 	if r.commit == lastRelease || tier.Third() { // they double the test's time
 		u.awaitNewestLevel()
-		u.bfsd("quota set --dir /docs --bytes 1GiB")
+		u.bfsd("quota set --dir /docs --max-bytes 1GiB")
 		r.compareRestores(t, u, c, root)
 		r.compareQuotaOfDocs(t, u)
 	}

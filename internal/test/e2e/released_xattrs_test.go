@@ -75,7 +75,7 @@ func attributesRemain(t *testing.T, r release) {
 		hosts := strings.Join(slices.Repeat([]string{c.Host()}, 4), ",")
 		// The file from before the change of keys proves the backup, too, through the chain in it.
 		trusted := filepath.Join(r.dir, "..", "cluster-epoch-0.toml")
-		c.Run("import", filepath.Join(r.dir, "..", "backup.tar"), "--dir", c.dir, "--hosts", hosts, "--trust", trusted)
+		c.Run("backup", "restore", filepath.Join(r.dir, "..", "backup.tar"), "--dir", c.dir, "--hosts", hosts, "--trust", trusted)
 		compare(t, c)
 	})
 }

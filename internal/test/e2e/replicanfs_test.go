@@ -64,7 +64,7 @@ func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
 		}
 	}
 
-	c.bfsd("export-policy", "close", "--machines", c.hosts[2].Address.String())
+	c.bfsd("export-policy", "close", "--nfs-clients", c.hosts[2].Address.String())
 	if err := c.useFrom(stranger, replica, "c"); err == nil {
 		t.Error("the door is open after it was closed")
 	}

@@ -97,7 +97,7 @@ func restarts() []restart {
 		{"all crash and are examined", func(c *cluster, _ [4]int) {
 			c.crashAll(-1, func() {
 				c.bfsd("fsck --id 1")
-				c.bfsd("export --stopped 1 --output", filepath.Join(c.T.TempDir(), "a.tar"))
+				c.bfsd("backup create --stopped 1 --output", filepath.Join(c.T.TempDir(), "a.tar"))
 			})
 		}},
 		{"durability os", editing(func(f *config.Cluster) { f.Durability = config.OS })},

@@ -70,7 +70,7 @@ cp -a . `+mounts[0]+"\ncp -a . "+mounts[1])
 		t.Errorf("df says of the snapshots: %s", out)
 	}
 
-	u.bfsd("quota set --export / --bytes 30MiB")
+	u.bfsd("quota set --export / --max-bytes 30MiB")
 	if out := harness.RunScript(t, guest, "cd "+mounts[1]+"; df --output=size -m .; ! dd if=/dev/zero of=more bs=1M count=25 conv=fsync 2>&1 || exit 1; rm more"); !strings.Contains(out, " 30\n") || !strings.Contains(out, "quota exceeded") {
 		t.Errorf("with a quota of the export: %s", out)
 	}
@@ -95,15 +95,15 @@ func (c *cluster) backUpSnapshot(name, path, content string) {
 	c.T.Helper()
 	dir := c.T.TempDir()
 	one, all := filepath.Join(dir, "one.tar"), filepath.Join(dir, "all.tar")
-	c.bfsd("export --snapshot "+name, "--output", one)
+	c.bfsd("backup create --snapshot "+name, "--output", one)
 	if out, err := exec.Command("tar", "-xOf", one, "bfsd-backup/files/"+path).CombinedOutput(); err != nil || string(out) != content {
 		c.T.Errorf("tar finds %q: %v", out, err)
 	}
-	c.bfsd("export", "--output", all)
+	c.bfsd("backup", "create", "--output", all)
 	for archive, more := range map[string][]string{one: {"--no-trust"}, all: {"--trust", c.config()}} {
-		args := append([]string{"import", archive, "--dir", archive + ".cluster", "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"}, more...)
+		args := append([]string{"backup", "restore", archive, "--dir", archive + ".cluster", "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1"}, more...)
 		if out, err := c.Command(c.T.Context(), args...).CombinedOutput(); err != nil {
-			c.T.Errorf("bfsd import: %v: %s", err, out)
+			c.T.Errorf("bfsd backup restore: %v: %s", err, out)
 		}
 	}
 	if genesis, err := os.ReadFile(filepath.Join(all+".cluster", "genesis")); err != nil || !strings.Contains(string(genesis), content) {

@@ -206,7 +206,7 @@ func backupsKeepLists(m *ownMachine) {
 		return m.run("cd " + dir + ";" + strings.Replace(printLists, ".", "*", 1)) // tar skips the root
 	}
 	want := listsIn(c.MountBy(3, m.Guest, harness.Port))
-	c.bfsd("export --output", archive)
+	c.bfsd("backup create --output", archive)
 	m.run("mkdir /mnt/unpacked; tar --acls -xpf " + archive + " -C /mnt/unpacked --strip-components=2 bfsd-backup/files")
 	sameLists(m.t, "that tar unpacks", want, listsIn("/mnt/unpacked"))
 
@@ -214,7 +214,7 @@ func backupsKeepLists(m *ownMachine) {
 	c.bfsd("fsck --id 3")
 
 	const port = harness.Port + 1000
-	c.Run(append([]string{"import", archive, "--trust", c.config(), "--gateways", "site"}, c.Placement(fresh)...)...)
+	c.Run(append([]string{"backup", "restore", archive, "--trust", c.config(), "--gateways", "site"}, c.Placement(fresh)...)...)
 	harness.StartUp(c.Site, fresh, "--nfs", c.Addr(port), "--status", c.Addr(port+49))
 	sameLists(m.t, "after an import", want, listsIn(c.MountBy(3, m.Guest, port)))
 }

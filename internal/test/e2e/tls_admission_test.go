@@ -84,7 +84,7 @@ func TestDoctorsAdviceGivesAMachineNoMoreRights(t *testing.T) {
 	if advice == nil {
 		t.Fatal("doctor gives no advice")
 	}
-	if out, err := c.attempt("machine add desk --via hub"); err == nil {
+	if out, err := c.attempt("machine add desk --front-end hub"); err == nil {
 		t.Errorf("a known machine gets / by default:\n%s", out)
 	}
 	out, _ := c.attempt(strings.NewReplacer("NAME", "desk", "GATEWAY", "hub", "PATH", "/home").Replace(advice[1]))
@@ -153,13 +153,13 @@ func TestMachineAddSaysThatAFrontEndHasNoCertificate(t *testing.T) {
 		t.Errorf("the new hub has no certificate, so this mount is refused:\n%s", out)
 	}
 	c.bfsd("gateway add plain")
-	if out, err := c.attempt("machine add lap --export /home --via plain"); err == nil && !strings.Contains(out, "tls enable") {
+	if out, err := c.attempt("machine add lap --export /home --front-end plain"); err == nil && !strings.Contains(out, "tls enable") {
 		t.Errorf("plain has no certificate, so this mount is refused:\n%s", out)
 	}
 	own := filepath.Join(t.TempDir(), "own")
 	testcert.Authority(t).Issue(t, "own", time.Hour).Write(t, own)
-	c.bfsd("machine add own --export / --via plain --certificate", own+".crt")
-	if out := c.bfsd("machine add own --export /home --via plain"); strings.Contains(out, "tls enable") {
+	c.bfsd("machine add own --export / --front-end plain --certificate", own+".crt")
+	if out := c.bfsd("machine add own --export /home --front-end plain"); strings.Contains(out, "tls enable") {
 		t.Errorf("this advice would replace a certificate of the operator's own authority:\n%s", out)
 	}
 }
@@ -203,7 +203,7 @@ func TestDoctorAsksForTLSWhereMachinesMount(t *testing.T) {
 	// With the operator's own authority, bfsd keeps no copy of the gateway's certificate.
 	own := filepath.Join(t.TempDir(), "own")
 	testcert.Authority(t).Issue(t, "own", time.Hour).Write(t, own)
-	c.bfsd("machine add own --export / --via plain --certificate", own+".crt")
+	c.bfsd("machine add own --export / --front-end plain --certificate", own+".crt")
 	found, _ = c.attempt("doctor --timeout 1m")
 	if !regexp.MustCompile(`(?m)^warning +TLS of plain.*without a valid certificate`).MatchString(found) {
 		t.Errorf("the machine's mounts wait, but doctor says:\n%s", found)
@@ -246,10 +246,10 @@ func TestTheAuthorityGetsTheOperatorsPassphrase(t *testing.T) {
 	c := newHubCluster(t)
 	first := kit.Write(t, filepath.Join(c.dir, "first"), "the first words\n", 0o600)
 	second := kit.Write(t, filepath.Join(c.dir, "second"), "the second words\n", 0o600)
-	c.bfsd("key replace --member operator --seal", first)
+	c.bfsd("key replace operator --encrypt", first)
 	key := filepath.Join(c.dir, "operator-102/authority/key")
 	saved := kit.Read(t, key)
-	c.bfsd("key replace --member operator --seal", second, "--passphrase-file", first)
+	c.bfsd("key replace operator --encrypt", second, "--passphrase-file", first)
 	c.bfsd("machine add desk --export / --passphrase-file", second)
 
 	kit.Write(t, key, saved, 0o600)
@@ -257,7 +257,7 @@ func TestTheAuthorityGetsTheOperatorsPassphrase(t *testing.T) {
 		t.Errorf("an older copy of the authority is locked, without advice: %s", out)
 	}
 	for range 2 {
-		c.bfsd("machine add lap --export /home --passphrase-file", second, "--authority-passphrase-file", first)
+		c.bfsd("machine add lap --export /home --passphrase-file", second, "--ca-passphrase-file", first)
 	}
 	c.bfsd("tls enable hub nas.example --passphrase-file", second)
 	kit.Must(t, c.write("desk", "/home"), c.write("lap", "/home"))

@@ -73,7 +73,7 @@ func ImportCluster(t *testing.T, archive string, more ...string) string {
 	}
 	dir := filepath.Join(t.TempDir(), "new")
 	s := Local(t)
-	s.Run(slices.Concat([]string{"import", archive}, s.Placement(dir), more)...)
+	s.Run(slices.Concat([]string{"backup", "restore", archive}, s.Placement(dir), more)...)
 	return dir
 }
 

@@ -84,9 +84,6 @@ func TestMessagesKeepTheConventions(t *testing.T) {
 
 // checkMessage reports the rules that a string literal in a file breaks.
 func checkMessage(file, text string) (broken []string) {
-	if strings.Contains(text, `hidden:""`) {
-		return nil // the definition of an old name
-	}
 	for _, rule := range messageRules {
 		if found := rule.forbidden.FindString(text); found != "" && rule.covers(file) {
 			broken = append(broken, strconv.Quote(found)+": "+rule.advice)
