@@ -116,10 +116,7 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 		}
 	}
 	for _, g := range s.gateways(cluster) {
-		switch {
-		case !g.KnowsEpochs:
-			found = append(found, Finding{Severity: Warning, About: g.about(), What: "its release cannot follow the change", Advice: "Upgrade it: see docs/upgrading.md."})
-		case g.Refuses != "":
+		if g.Refuses != "" {
 			found = append(found, Finding{Severity: Warning, About: g.about(), What: "it cannot follow the change: " + g.Refuses, Advice: "Restart it with the operator's cluster.toml."})
 		}
 	}

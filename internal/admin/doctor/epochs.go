@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -72,11 +71,9 @@ func (s Report) absentGateways(cluster *config.Cluster) (lines []string) {
 }
 
 // howToReplace returns the command that gives a replica's place to a new machine. bfsd member needs
-// a quorum of the others, at a feature level with epochs.
+// a quorum of the others.
 func (s Report) howToReplace(cluster *config.Cluster, id uint32) string {
-	able := s.where(func(r *Replica) bool {
-		return r.ID != id && r.Up && (s.Epoch > 0 || r.Rules != nil && r.Rules.InForce >= uint32(fsop.RulesEpochs))
-	})
+	able := s.where(func(r *Replica) bool { return r.ID != id && r.Up })
 	command := fmt.Sprintf("bfsd member replace %d --host HOST", id)
 	if len(able) < cluster.Quorum() || !slices.ContainsFunc(cluster.Clients, func(c config.Client) bool { return c.Operator }) {
 		command = fmt.Sprintf("bfsd init --replace %d --dir DIR (read docs/configuration.md first)", id)

@@ -85,10 +85,10 @@ func TestAChangeIsShownIfFPlusOneReplicasReportIt(t *testing.T) {
 
 	p.statuses[1].Epoch = &observe.EpochStatus{Plan: &observe.Plan{Replicas: plan}, NoOffer: "no space"}
 	for i := range p.statuses {
-		p.statuses[i].Gateways = []observe.Gateway{{ID: 100}, {ID: 101, KnowsEpochs: true, Refuses: "unknown operator"}}
+		p.statuses[i].Gateways = []observe.Gateway{{ID: 100}, {ID: 101, Refuses: "unknown operator"}}
 	}
 	report := p.status("epoch 1 with 7 replicas is planned", "4 at e:1 has fetched 3.0 MiB", "5 at f:1 does not answer", " joins ",
-		`says: "no space"`, `gateway "g": its release cannot follow`, "cannot follow the change: unknown operator")
+		`says: "no space"`, "cannot follow the change: unknown operator")
 	if ids, err := report.selected([]uint32{0, 6}); err != nil || len(report.Unready(ids, 0)) != 1 {
 		t.Errorf("wait does not wait for the planned replica alone: %v", err)
 	}
@@ -125,20 +125,15 @@ func TestARevokedGatewayIsNotCalledAbsent(t *testing.T) {
 
 func TestMemberReplaceIsAdvisedOnlyWhereItWorks(t *testing.T) {
 	p := inEpoch(t, 0)
-	advises := func(level, id uint32, want string) {
+	advises := func(id uint32, want string) {
 		t.Helper()
-		report := p.status()
-		for i := range report.Replicas {
-			report.Replicas[i].Rules = &observe.RulesStatus{InForce: level}
-		}
-		if got := report.howToReplace(p.x.cluster, id); !strings.HasPrefix(got, want) {
-			t.Errorf("at level %d: %q, want %q", level, got, want)
+		if got := p.status().howToReplace(p.x.cluster, id); !strings.HasPrefix(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 	p.pages[2].Close()
-	advises(4, 2, "bfsd member replace 2")
-	advises(3, 2, "bfsd init --replace 2")
-	advises(4, 1, "bfsd init --replace 1")
+	advises(2, "bfsd member replace 2")
+	advises(1, "bfsd init --replace 1")
 }
 
 func TestANewcomerMayHaveAnyNumber(t *testing.T) {

@@ -14,7 +14,6 @@ import (
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/observe"
@@ -172,18 +171,6 @@ func TestAFullDiskKeepsItsWarning(t *testing.T) {
 	}
 }
 
-// runOldRelease makes the replicas ones of release 0.5, and members of the cluster with that id.
-func (p *patient) runOldRelease(id auth.ClusterID) {
-	file := *p.x.cluster
-	file.ID = id
-	keeper, err := follow.Open(&file, "")
-	p.must(err)
-	for i := range p.statuses {
-		p.statuses[i].Cluster, p.statuses[i].Epoch = "", &observe.EpochStatus{}
-		go keeper.Serve(p.t.Context(), p.peers[i])
-	}
-}
-
 func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 	tier.Slow(t)
 	for name, replace := range map[string]func(*patient){
@@ -197,7 +184,6 @@ func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 				p.statuses[i].Cluster, p.statuses[i].Epoch = auth.ClusterID{1}.String(), &observe.EpochStatus{Number: 3}
 			}
 		},
-		"release 0.5": func(p *patient) { p.runOldRelease(auth.ClusterID{1}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPatient(t)
@@ -215,12 +201,12 @@ func TestNobodyVouchesForAnotherCluster(t *testing.T) {
 	}
 }
 
+// Releases before 0.6 do not name their cluster. Uncounted, they would not be recognised as too old.
 func TestReplicasOfAnEarlierReleaseCount(t *testing.T) {
 	p := newPatient(t)
-	p.runOldRelease(p.x.cluster.ID)
-	p.statuses[0].Cluster = p.x.cluster.ID.String() // the upgrade has begun
-	p.statuses[1].Epoch = nil                       // release 0.3
-	p.peers[2].Close()                              // to this machine
+	for i := range p.statuses {
+		p.statuses[i].Cluster = ""
+	}
 	p.status("4 of 4 replicas up, 1 more may fail")
 }
 

@@ -76,20 +76,14 @@ func (s Report) KnowsGateways(f int) bool {
 
 const openGatewayAdvice = "Unless that is meant, limit it to its own host and the networks that mount it: bfsd export-policy close --front-end %s --nfs-clients NETWORK"
 
-// OpenGateways reports the running gateways that serve every machine of a network, or may do so.
+// OpenGateways reports the running gateways that serve every machine of a network.
 func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 	for _, g := range s.gateways(cluster) {
-		switch {
-		case !g.Open:
-		case g.NFS == "":
-			found = append(found, Finding{
-				Severity: Warning, About: g.about(), What: "it runs an earlier release, which does not tell where it serves NFS",
-				Advice: "Upgrade it after all replicas. Until then check that its --nfs is a loopback address: the export policy does not limit its clients.",
-			})
-		default:
-			what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy allows every client host, and NFS asks for no key", g.NFS)
-			found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: fmt.Sprintf(openGatewayAdvice, terminal.Quote(g.name))})
+		if !g.Open || g.NFS == "" { // gateways before 0.4 tell no address, and count as open
+			continue
 		}
+		what := fmt.Sprintf("anybody who reaches its NFS address %s can use the files: the export policy allows every client host, and NFS asks for no key", g.NFS)
+		found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: fmt.Sprintf(openGatewayAdvice, terminal.Quote(g.name))})
 	}
 	return found
 }

@@ -20,7 +20,7 @@ func TestGatewaysAreJudgedByFPlusOneReplicas(t *testing.T) {
 		{"a liar hides it", [4][]observe.Gateway{{open}, {open}, {closed}, nil}, "anybody"},
 		{"a liar repeats itself", [4][]observe.Gateway{{open, open}, {closed}, {closed}, {closed}}, ""},
 		{"a liar invents it", [4][]observe.Gateway{{open}, {}, {}, {}}, ""},
-		{"an earlier gateway", [4][]observe.Gateway{{old}, {old}, {old}, {old}}, "does not tell"},
+		{"an earlier gateway", [4][]observe.Gateway{{old}, {old}, {old}, {old}}, ""},
 		{"earlier replicas", [4][]observe.Gateway{{closed}, {closed}, nil, nil}, ""},
 		{"a firewall", [4][]observe.Gateway{{closed}, {closed}, {}, {}}, "no connection to replicas 2, 3, so its calls wait"},
 	} {
@@ -36,17 +36,14 @@ func TestGatewaysAreJudgedByFPlusOneReplicas(t *testing.T) {
 }
 
 func TestAdviceOnOpenGatewaysKeepsMountsWorking(t *testing.T) {
-	for _, tc := range []struct{ name, nfs, want string }{
-		{"gateways are upgraded last", "", "after all replicas"},
-		{"it serves on a network", "10.0.0.1:2049", "export-policy close --front-end '#100' --nfs-clients NETWORK"},
-	} {
-		var report Report
-		for id := range uint32(4) {
-			said := []observe.Gateway{{ID: 100, NFS: tc.nfs, Open: true}}
-			report.Replicas = append(report.Replicas, Replica{Up: true, Status: observe.Status{ID: id, Gateways: said}})
-		}
-		if found := report.OpenGateways(&config.Cluster{Replicas: make([]config.Replica, 4)}); len(found) != 1 || !strings.Contains(found[0].Advice, tc.want) {
-			t.Errorf("%s: %v, want %q", tc.name, found, tc.want)
-		}
+	var report Report
+	for id := range uint32(4) {
+		said := []observe.Gateway{{ID: 100, NFS: "10.0.0.1:2049", Open: true}}
+		report.Replicas = append(report.Replicas, Replica{Up: true, Status: observe.Status{ID: id, Gateways: said}})
+	}
+	const want = "export-policy close --front-end '#100' --nfs-clients NETWORK"
+	found := report.OpenGateways(&config.Cluster{Replicas: make([]config.Replica, 4)})
+	if len(found) != 1 || !strings.Contains(found[0].Advice, want) {
+		t.Errorf("got %v, want %q", found, want)
 	}
 }

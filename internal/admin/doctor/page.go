@@ -71,8 +71,6 @@ func (g *gateway) clients() string {
 		return "its own machine"
 	case !g.Open:
 		return "machines in the export policy"
-	case g.NFS == "":
-		return "unknown"
 	}
 	return "every machine"
 }

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"net/http/httptrace"
 	"reflect"
 	"sync"
@@ -12,7 +11,6 @@ import (
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/verdict"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -79,7 +77,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 	for i, r := range cluster.Replicas {
 		wg.Go(func() {
 			said := ask(ctx, dial, statuspage.Token(cluster), r.Status, timeout, now)
-			if err := identify(ctx, dial, &said, cluster, i, timeout); err != nil {
+			if err := verdict.CheckIdentity(&said.Status, cluster, i); err != nil {
 				said = Replica{Error: terminal.ErrorText(err), failure: foreign}
 			}
 			said.ID = uint32(i) // not the id that the replica claims
@@ -119,22 +117,4 @@ func ask(ctx context.Context, dial transport.Dial, token, addr string, timeout t
 	clock := readClock(status.ClockMs, asked, time.Since(began))
 	terminal.MakePrintable(reflect.ValueOf(&status))
 	return Replica{Status: status, Up: !status.Rejoin.How.Starting(), clock: clock}
-}
-
-// identify fails if somebody else has answered at the status address of replica id. Releases 0.4 and
-// 0.5 tell their cluster only at the peer port.
-func identify(ctx context.Context, dial transport.Dial, said *Replica, cluster *config.Cluster, id int, timeout time.Duration) error {
-	if said.Cluster != "" || said.Epoch == nil {
-		return verdict.CheckIdentity(&said.Status, cluster, id)
-	}
-	peer := cluster.Replicas[id].Peer
-	if dial == nil {
-		resolve.Await(ctx, peer)
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	if follow.Foreign(ctx, dial, peer, cluster.ID) {
-		return errors.New("another cluster answers there")
-	}
-	return nil
 }

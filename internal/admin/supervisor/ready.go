@@ -73,8 +73,8 @@ func isStandardFree(ctx context.Context, addr string) bool {
 	return err == nil && probe.Close() == nil
 }
 
-// servesStandard reports whether the standard port of an address has the same files. A copy that an
-// earlier release runs has them, too, so the port must have been free before.
+// servesStandard reports whether the standard port of an address has the same files. A running copy of
+// the cluster may have them, too, so the port must have been free before.
 func servesStandard(ctx context.Context, addr string) bool {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil || port == server.StandardPort {
