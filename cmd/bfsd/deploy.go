@@ -21,7 +21,7 @@ type deployCmd struct {
 	Skip          []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
 	Program       []string      `placeholder:"FILE" sep:"none" nonempty:"" help:"Send this program to the hosts with its CPU architecture (default: this one)."`
 	Yes           bool          `help:"Do not ask before an upgrade that may lock hosts out, before the feature level rises, before --restore ends a cluster, or before an outage while the command needs files on NFS."`
-	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings that need it, or restart one while another is missing."`
+	Pause         bool          `help:"Let users' calls wait: stop all replicas for settings or an upgrade that need it, or restart one while another is missing."`
 	Restore       bool          `help:"Let a cluster that was restored from a backup take over the hosts of another, whose data is set aside."`
 	ReplaceConfig bool          `help:"Replace a host's cluster.toml although it has changed since this directory last deployed there."`
 	Timeout       time.Duration `default:"5m" help:"How long a member that starts or catches up may make no progress, and this machine's files may take to respond (${default})."`
@@ -29,12 +29,12 @@ type deployCmd struct {
 }
 
 func (deployCmd) Help() string {
-	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. Repeat an interrupted command. An upgrade first lists whom the new defaults would lock out, and runs bfsd export-policy upgrade if that is nobody; both need an operator's key. See docs/deploy.md.
+	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. A cluster that is too old for a rolling upgrade needs all replicas to stop together: the command asks, and a script needs --pause --yes. Repeat an interrupted command. An upgrade first lists whom the new defaults would lock out, and runs bfsd export-policy upgrade if that is nobody; both need an operator's key. See docs/deploy.md.
 
   bfsd deploy                      # the replicas
   bfsd deploy desk=desk.example    # a gateway, mounted at /mnt/bfsd
 
-Exit code 0: the members work; 2: a step needs --yes; 6: all replicas are deployed, but doctor finds something wrong.`
+Exit code 0: the members work; 2: a step needs your consent; 6: all replicas are deployed, but doctor finds something wrong.`
 }
 
 var errNoTimeout = exit.With(exit.Usage, errors.New("--timeout: want a time above zero"))

@@ -43,14 +43,14 @@ func (s Report) clientReleases(f int) map[uint32]clientRelease {
 }
 
 // outdatedClients reports the gateways and backup machines that run an earlier release than the
-// replicas, and whether there are any.
+// replicas, or one that an upgrade would cut off, and whether there are any.
 func (x *examination) outdatedClients(all Report) (found bool) {
 	releases := all.clientReleases(x.cluster.F())
 	for _, id := range slices.Sorted(maps.Keys(releases)) {
 		i := slices.IndexFunc(x.cluster.Clients, func(c config.Client) bool { return uint32(c.ID) == id })
 		kind, advice := "client", "Upgrade it after all replicas: see docs/upgrading.md."
 		switch {
-		case !releases[id].outdated, i >= 0 && x.cluster.Clients[i].Operator:
+		case !releases[id].outdated && !isUnlinkable(releases[id].number), i >= 0 && x.cluster.Clients[i].Operator:
 			continue
 		case i >= 0 && x.cluster.Clients[i].Backup:
 			kind = "backup machine"
@@ -58,9 +58,14 @@ func (x *examination) outdatedClients(all Report) (found bool) {
 		case i >= 0:
 			kind = "gateway"
 		}
+		problem := "is earlier than the replicas'"
+		if isUnlinkable(releases[id].number) {
+			problem = "cannot link to replicas of this program's release"
+			advice = all.unlinkableAdvice()
+		}
 		found = true
 		x.find(Warning, fmt.Sprintf("%s %q", kind, x.cluster.FrontEndName(wire.ClientID(id))), advice,
-			"it ran release %.20s when it last connected, which is earlier than the replicas'", releases[id].number)
+			"it ran release %.20s when it last connected, which %s", releases[id].number, problem)
 	}
 	x.unseenBackups(all, releases)
 	return found

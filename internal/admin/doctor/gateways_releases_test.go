@@ -14,9 +14,9 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		{ID: 100, Name: "desk"}, {ID: 101, Name: "vault", Backup: true}, {ID: 102, Name: "admin", Operator: true},
 	}}
 	old := func(ids ...uint32) observe.ClientRelease {
-		return observe.ClientRelease{Release: "0.5", Outdated: true, Clients: ids}
+		return observe.ClientRelease{Release: "0.11", Outdated: true, Clients: ids}
 	}
-	current := observe.ClientRelease{Release: "0.6", Clients: []uint32{100, 101}}
+	current := observe.ClientRelease{Release: "0.12", Clients: []uint32{100, 101}}
 	nine := observe.ClientRelease{Release: "0.9", Outdated: true, Clients: []uint32{100}}
 	ten := observe.ClientRelease{Release: "0.10", Clients: []uint32{100}}
 	const same = "run the same"
@@ -25,8 +25,8 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		said      [4]observe.ClientRelease
 		want, not string
 	}{
-		{"a gateway", [4]observe.ClientRelease{old(100), old(100)}, `gateway "desk": it ran release 0.5`, same},
-		{"a backup machine", [4]observe.ClientRelease{old(101), old(101), current}, `backup machine "vault": it ran release 0.5`, same},
+		{"a gateway", [4]observe.ClientRelease{old(100), old(100)}, `gateway "desk": it ran release 0.11`, same},
+		{"a backup machine", [4]observe.ClientRelease{old(101), old(101), current}, `backup machine "vault": it ran release 0.11`, same},
 		{"a client that the file lacks", [4]observe.ClientRelease{old(107), old(107)}, "107", same},
 		{"an operator's command", [4]observe.ClientRelease{old(102), old(102)}, same, "admin"},
 		{"a liar", [4]observe.ClientRelease{old(100, 100), current, current, current}, same, "desk"},
@@ -37,7 +37,7 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 	} {
 		var report Report
 		for id, said := range tc.said {
-			status := observe.Status{ID: uint32(id), Version: "0.6 abc", Gateways: []observe.Gateway{}, Releases: []observe.ClientRelease{said}}
+			status := observe.Status{ID: uint32(id), Version: "0.12 abc", Gateways: []observe.Gateway{}, Releases: []observe.ClientRelease{said}}
 			report.Replicas = append(report.Replicas, Replica{Up: true, Status: status})
 		}
 		x := examination{cluster: cluster}

@@ -197,13 +197,17 @@ func (x *examination) versions(all Report) {
 	}
 	slices.Sort(lines)
 	if len(by) > 1 {
-		x.find(Warning, "builds", "Finish the upgrade, one replica at a time: see docs/upgrading.md.", "different ones run:\n%s", strings.Join(lines, "\n"))
+		advice := "Finish the upgrade, one replica at a time: see docs/upgrading.md."
+		if all.TooOld() {
+			advice = tooOldAdvice
+		}
+		x.find(Warning, "builds", advice, "different ones run:\n%s", strings.Join(lines, "\n"))
 		return
 	}
 	if !outdated {
 		x.ok("builds", "all that answer run the same (%s)", lines[0])
 	}
-	if x.Build != "" && by[x.Build] == nil {
+	if x.Build != "" && by[x.Build] == nil && !all.TooOld() {
 		x.find(Warning, "builds", "Run doctor from the same build as the replicas.", "this program is another build: %s", x.Build)
 	}
 }

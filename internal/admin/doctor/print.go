@@ -83,6 +83,9 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if advice := s.StrandedAdvice(cluster); advice != "" {
 		fmt.Fprintf(w, "  %s\n", advice)
 	}
+	if s.TooOld() {
+		fmt.Fprintf(w, "%s\n  %s\n", TooOldText, tooOldAdvice)
+	}
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)
 	}

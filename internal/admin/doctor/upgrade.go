@@ -110,6 +110,9 @@ func unitOf(frontEnd string) string {
 
 // upgrade reports what the defaults of this release would change, and a level that waits for that.
 func (x *examination) upgrade(report Report) {
+	if report.TooOld() {
+		x.find(Warning, "upgrade", tooOldAdvice, TooOldText)
+	}
 	if report.Held() {
 		x.find(Wrong, "upgrade", "Decide with: "+UpgradeCommand(x.Config), HeldText)
 	}
@@ -120,7 +123,7 @@ func (x *examination) upgrade(report Report) {
 		}
 	}
 	level := report.Level()
-	if x.Lockouts != nil && report.Verdict.Serves() && level < uint32(fsop.RulesClosed) {
+	if x.Lockouts != nil && report.Verdict.Serves() && !report.Unlinkable() && level < uint32(fsop.RulesClosed) {
 		x.findings = append(x.findings, x.Lockouts(report)...)
 	}
 }

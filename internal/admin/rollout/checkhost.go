@@ -55,7 +55,7 @@ func (d *deployment) checkHost(m *member) {
 // checkProgram chooses the program to send.
 func (d *deployment) checkProgram(m *member) {
 	self := d.programs[len(d.programs)-1]
-	installed := releaseIn(m.host.get("version"))
+	installed := m.installed()
 	next := installed
 	if m.host.has("packaged") {
 		if installed.before(self.release) {
@@ -83,6 +83,13 @@ func (d *deployment) checkProgram(m *member) {
 }
 
 func (d *deployment) checkLevel(m *member, r release) error {
+	switch {
+	case !r.before(oldestDeployed):
+	case m.host.has("packaged"):
+		return fmt.Errorf("this command deploys no release before %v: upgrade its package first", oldestDeployed)
+	default:
+		return fmt.Errorf("this command deploys no release before %v: deploy release %v with its own program", oldestDeployed, r)
+	}
 	if level := d.report.Level(); m.role != roleGateway && r.before(firstWithLevel[level]) {
 		return fmt.Errorf("release %v cannot run at the cluster's feature level %d: see docs/upgrading.md", r, level)
 	}

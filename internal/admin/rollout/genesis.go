@@ -16,10 +16,6 @@ import (
 // The restored files may fill a replica's disk, and take hours to copy. So they go straight to the
 // disk of the store, where the replica frees them as it loads them: see clusterdir/genesis.go.
 
-// firstWithOwnGenesis is the first release that looks for the file there. An earlier one gets a
-// symbolic link beside cluster.toml, and frees nothing.
-var firstWithOwnGenesis = release{0, 11}
-
 func (d *deployment) genesisPath() string { return filepath.Join(d.dir, "genesis") }
 
 // genesisName is that of the file on a host. It is also the name of the fact with its size.
@@ -67,9 +63,6 @@ func (d *deployment) genesisSpace(m *member) uint64 {
 	need := d.genesis - d.receivedBytes(m)
 	if d.file.Durability != config.Memory {
 		need += d.genesis / 32 // the store's index
-		if m.release.before(firstWithOwnGenesis) {
-			need += d.genesis
-		}
 	}
 	if d.loadWasInterrupted(m) {
 		need -= min(need, uint64(max(m.host.number(d.interruptedFact()), 0)))

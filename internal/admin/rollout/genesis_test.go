@@ -47,18 +47,15 @@ func TestTheSpaceForARestoreCountsWhatTheHostHas(t *testing.T) {
 	for name, c := range map[string]struct {
 		free    int // GiB
 		fact    string
-		release release
 		problem string
 	}{
 		"too small":           {free: 100, problem: "free some space"},
 		"an old store":        {free: 60, fact: "old-store", problem: "docs/deploy.md#restored-files"},
 		"a part has arrived":  {free: 60, fact: d.genesisName() + ".part"},
 		"an interrupted load": {free: 60, fact: d.interruptedFact()},
-		"an earlier release":  {free: 116, release: release{0, 10}, problem: "needs 203"},
 	} {
 		d, m := restoreOnto(freeGiB(1, 1), freeGiB(2, c.free), 100)
 		m.host.set(c.fact, fmt.Sprint(50*gib))
-		m.release = c.release
 		d.checkSpace(m)
 		if (d.problems == nil) != (c.problem == "") || !strings.Contains(fmt.Sprint(d.problems), c.problem) {
 			t.Errorf("%s: %q, want %q", name, d.problems, c.problem)
@@ -135,7 +132,7 @@ func TestOnlyAnInterruptedLoadIsDiscarded(t *testing.T) {
 	kit.Must(t, loading.Close())
 
 	kit.Must(t, d.look(m))
-	d.report.Replicas[0].Up = true // as with an earlier release, which ignores the file
+	d.report.Replicas[0].Up = true
 	if d.loadWasInterrupted(m) {
 		t.Error("the store of a working replica counts as waste")
 	}
@@ -149,24 +146,4 @@ func TestOnlyAnInterruptedLoadIsDiscarded(t *testing.T) {
 		t.Errorf("something is left: %v", m.host.said)
 	}
 	kit.Read(t, data+"store/store.old-1/high-water")
-}
-
-func TestOnlyAnEarlierReleaseGetsALinkBesideClusterToml(t *testing.T) {
-	for minor, want := range map[int]int{10: 4, 11: 0} {
-		withCluster(t, func(w *model) {
-			w.programs = []*program{modelProgram(minor, 0)}
-			w.importBackup()
-			links := 0
-			w.onCall = func(call, _ string) error {
-				if call == "link_genesis" {
-					links++
-				}
-				return nil
-			}
-			kit.Must(t, w.deploy(Options{Restore: true}))
-			if links != want {
-				w.failf("release 0.%d gets %d links", minor, links)
-			}
-		})
-	}
 }

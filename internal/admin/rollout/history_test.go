@@ -57,7 +57,7 @@ func (h history) change() {
 	var o Options
 	switch h.IntN(12) {
 	case 0:
-		h.programs = []*program{modelProgram(8, h.Int())}
+		h.programs = []*program{modelProgram(12, h.Int())}
 	case 1:
 		h.edit(editOwn)
 		o.Pause = h.IntN(2) == 0

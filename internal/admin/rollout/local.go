@@ -108,7 +108,7 @@ func toolsOnNFS() (found []string) {
 }
 
 // mayStopService reports whether the flags let this run take the file system down.
-func (d *deployment) mayStopService() bool { return d.Pause || d.Restore }
+func (d *deployment) mayStopService() bool { return d.Pause || d.Restore || d.report.TooOld() }
 
 // neededOnNFS names what a run needs from NFS, here and on the replicas' hosts. Nothing tells a mount
 // of this cluster from one of another NFS server, on which many sites have their home directories.

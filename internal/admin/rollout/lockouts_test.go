@@ -30,9 +30,7 @@ type closingUpgrade struct {
 
 func withClosingUpgrade(t *testing.T, test func(*closingUpgrade)) {
 	withCluster(t, func(w *model) {
-		w.programs = []*program{modelProgram(11, 0)}
-		kit.Must(w.t, w.deploy(Options{}))
-		w.programs = []*program{modelProgram(12, 0)}
+		w.upgrade()
 		u := &closingUpgrade{model: w}
 		u.Lockouts = func(doctor.Report) []doctor.Finding { return slices.Clone(u.findings) }
 		u.Confirm = u.confirm

@@ -168,12 +168,9 @@ func (h *modelHost) step(m *member, name string, args []string) (string, error) 
 			return "", errors.New("it would begin empty")
 		}
 	case name == "expect_genesis":
-		h.genesis = h.genesis && h.ownGenesis == "" // else it is a link
 		h.ownGenesis = ""
 	case name == "accept_genesis":
 		h.ownGenesis = args[0]
-	case name == "link_genesis":
-		h.genesis = true
 	case name == "drop_genesis":
 		h.genesis = false
 		h.ownGenesis = ""

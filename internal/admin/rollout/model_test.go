@@ -75,8 +75,8 @@ type model struct {
 
 // newModel needs a bubble of synctest, because runs wait.
 func newModel(t *testing.T, n int) *model {
-	w := &model{t: t, hosts: map[string]*modelHost{"desk": {}, "backup": {}}, level: 6, gatewayNFS: "127.0.0.1:12049", oldKeys: map[*modelKey]*modelHost{}}
-	w.programs = []*program{modelProgram(7, 0)}
+	w := &model{t: t, hosts: map[string]*modelHost{"desk": {}, "backup": {}}, level: 10, gatewayNFS: "127.0.0.1:12049", oldKeys: map[*modelKey]*modelHost{}}
+	w.programs = []*program{modelProgram(11, 0)}
 	for id := range n {
 		w.replicas = append(w.replicas, new(modelHost))
 		w.hosts[fmt.Sprint("replica-", id)] = w.replicas[id]
@@ -289,7 +289,7 @@ func (w *model) count(holds func(*modelFiles) bool) (n int) {
 }
 
 func (p *modelFiles) agreesWith(q *modelFiles) bool {
-	return p.file.ID == q.file.ID && p.file.Tunables.BatchRequests == q.file.Tunables.BatchRequests
+	return p.linksTo(q) && p.file.ID == q.file.ID && p.file.Tunables.BatchRequests == q.file.Tunables.BatchRequests
 }
 
 func (w *model) serves() bool {
@@ -306,21 +306,30 @@ func (w *model) execute() {
 			w.clients.Added = slices.DeleteFunc(w.clients.Added, func(id uint32) bool { return id == uint32(c.ID) })
 		}
 	}
-	if w.count(func(p *modelFiles) bool { return p.supported() >= 7 }) == file.N() {
-		w.level = max(w.level, 7)
+	if w.count(func(p *modelFiles) bool { return p.supported() > 10 }) >= file.Quorum() {
+		w.level = max(w.level, 10)
 	}
 }
 
-// supported knows the levels 6, 7 and 11. The last never comes into force, as if it awaited a decision.
-func (p *modelFiles) supported() uint32 {
-	r := p.program.release
-	switch {
-	case r.before(release{0, 8}):
-		return 6
-	case r == nil || r.before(release{0, 12}):
-		return 7
+// supported is right from release 0.7 on. Level 11 never comes into force, as if it awaited a decision.
+func (p *modelFiles) supported() uint32 { return uint32(p.minor() - 1) }
+
+func (p *modelFiles) minor() int {
+	if p.program.release == nil {
+		return releaseIn(versionOf(p.program))[1]
 	}
-	return 11
+	return p.program.release[1]
+}
+
+// linksTo reports whether two programs have a protocol version in common.
+func (p *modelFiles) linksTo(q *modelFiles) bool {
+	return min(p.minor(), q.minor()) >= 10 || max(p.minor(), q.minor()) < 12
+}
+
+// isLinked reports whether a client runs, and can link to a quorum.
+func (w *model) isLinked(client string) bool {
+	h := w.hosts[client]
+	return h.answers() && w.count(h.process.linksTo) >= w.dir.file.Quorum()
 }
 
 func (w *model) survey() doctor.Report {
@@ -329,15 +338,14 @@ func (w *model) survey() doctor.Report {
 	w.unseen = w.unseen && interrupted
 	ours := func(h *modelHost) bool { return !interrupted && h.answers() && h.process.file.ID == w.dir.file.ID }
 	common := observe.Status{Active: true, Committed: 1, Clients: &w.clients}
-	if ours(w.hosts["desk"]) {
+	if ours(w.hosts["desk"]) && w.isLinked("desk") {
 		common.Gateways = []observe.Gateway{{ID: 100, NFS: w.gatewayNFS}}
-		r := w.hosts["desk"].process.program.release
-		if r != nil {
-			common.Releases = []observe.ClientRelease{{Release: r.String(), Clients: []uint32{100}}}
-		}
 	}
-	if ours(w.hosts["backup"]) {
-		common.Releases = append(common.Releases, observe.ClientRelease{Clients: []uint32{101}})
+	for i, name := range []string{"desk", "backup"} {
+		if h := w.hosts[name]; ours(h) && w.isLinked(name) {
+			release := fmt.Sprint("0.", h.process.minor())
+			common.Releases = append(common.Releases, observe.ClientRelease{Release: release, Clients: []uint32{uint32(100 + i)}})
+		}
 	}
 	answers := make([]doctor.Replica, len(w.replicas))
 	for id, h := range w.replicas {
@@ -355,7 +363,7 @@ func (w *model) survey() doctor.Report {
 		r.Rules = &observe.RulesStatus{InForce: w.level, Supported: h.process.supported()}
 		if h.fault == forgesFile || h.fault == forgesEpoch {
 			r.Clients = &observe.ClientStatus{Configured: w.clients.Added, Added: []uint32{150}, Removed: []uint32{102}, Highest: 150}
-			r.Rules.InForce = 7
+			r.Rules.InForce = 11
 		}
 	}
 	return doctor.Report{Replicas: answers, Verdict: doctor.Judge(0, answers)}

@@ -58,8 +58,8 @@ func (d *deployment) next() step {
 	if foreign := awaiting(sound, setAside); len(foreign) > 0 && mayStop {
 		return d.advance(foreign[0])
 	}
-	if mirrors := those(sound, (*member).precedesReplicas); len(mirrors) > 0 && d.failure == nil {
-		return d.advance(mirrors[0])
+	if clients := those(sound, d.precedesReplicas); len(clients) > 0 && d.failure == nil {
+		return d.advance(clients[0])
 	}
 	if stopping := awaiting(voters, stop); len(stopping) > 0 && mayStop {
 		if slices.ContainsFunc(stopping, (*member).changesProgram) && !d.agreed[askToRaise] {
@@ -78,6 +78,17 @@ func (d *deployment) next() step {
 	return step{}
 }
 
+// precedesReplicas holds for a client that would lose its link, and for a working mirror, which an
+// earlier release makes fail at a new feature level. But a mirror beside a replica would replace that
+// one's program before the user has agreed. No new client works with a cluster that is too old.
+func (d *deployment) precedesReplicas(m *member) bool {
+	if d.tooOld {
+		return false
+	}
+	workingMirror := m.role == roleMirror && m.ranWithKey && !m.besideReplica()
+	return workingMirror || (m.losesLink && d.report.Verdict.Serves())
+}
+
 // nfsQuestion is "" unless an outage may keep this run from starting the replicas again.
 func (d *deployment) nfsQuestion(voters []*member) string {
 	if !d.mayStopService() || d.agreed[askAboutNFS] || d.announced {
@@ -91,6 +102,7 @@ func (d *deployment) nfsQuestion(voters []*member) string {
 }
 
 // nextAfterFailure starts the replicas that are down. It restarts none: the new files may be the cause.
+// But once a quorum has those, it upgrades the clients that have lost their links.
 func (d *deployment) nextAfterFailure(sound []*member) step {
 	oldSettingsRun := len(awaiting(d.voters(), stop)) > d.file.F()
 	for _, m := range sound {
@@ -102,6 +114,10 @@ func (d *deployment) nextAfterFailure(sound []*member) step {
 	installed := len(d.voters()) - len(awaiting(d.voters(), install))
 	if len(stopped) > 0 && installed <= d.file.F() {
 		return step{action: resume, member: stopped[0]}
+	}
+	cutOff := those(d.members, func(m *member) bool { return m.losesLink && !m.failed && m.awaits(install) })
+	if len(cutOff) > 0 && installed >= d.file.Quorum() {
+		return d.advance(cutOff[0])
 	}
 	return step{}
 }

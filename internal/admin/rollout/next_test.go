@@ -110,10 +110,12 @@ func TestStepsThatCannotBeUndoneNeedConsent(t *testing.T) {
 
 func TestAForeignProgramTellsItsReleaseOnTheHost(t *testing.T) {
 	withCluster(t, func(w *model) {
-		foreign := modelProgram(5, 0)
+		w.upgrade()
+		w.level = 11
+		foreign := modelProgram(11, 1)
 		foreign.release = nil
 		w.programs = []*program{foreign, w.programs[0]}
-		w.deploySaying(Options{}, "release 0.5 cannot run at the cluster's feature level 6")
+		w.deploySaying(Options{}, "release 0.11 cannot run at the cluster's feature level 11")
 		w.wantDeployed(0)
 	})
 }

@@ -9,20 +9,23 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"bfsd/internal/cluster/listen"
 )
 
-// The ports of a gateway without --nfs, and the one that a front end also serves if it is free.
+// The address of a gateway without --nfs, and the port that a front end also serves if it is free.
 const (
-	gatewayPort     = "12049"
+	gatewayAddress  = "127.0.0.1:12049"
 	standardNFSPort = "2049"
 )
 
-var nfsFlag = regexp.MustCompile(`\s--nfs[= ]\S*:(\d+)`)
+var nfsFlag = regexp.MustCompile(`\s--nfs[= ](\S*:\d+)`)
 
 // nfsClients returns the sorted source addresses of other hosts' connections to the member's NFS
 // ports, at the last look. A mount that has been idle for minutes may have no connection.
 func (m *member) nfsClients() (clients []netip.AddrPort) {
-	ports := []string{m.nfsPort(), standardNFSPort}
+	_, port, _ := net.SplitHostPort(m.nfsAddress()) // "" has no port
+	ports := []string{port, standardNFSPort}
 	own := strings.Fields(m.host.get("addresses"))
 	for _, connection := range m.host.said["connection"] {
 		localText, remoteText, _ := strings.Cut(connection, " ")
@@ -40,18 +43,19 @@ func (m *member) nfsClients() (clients []netip.AddrPort) {
 	return clients
 }
 
-// nfsPort returns "" for a member that serves no NFS.
-func (m *member) nfsPort() string {
+// nfsAddress returns "" for a member that serves no NFS.
+func (m *member) nfsAddress() string {
 	if m.role != roleGateway {
-		_, port, _ := net.SplitHostPort(m.replica.NFS) // "" has no port
-		return port
+		return m.replica.NFS
 	}
 	flags := nfsFlag.FindAllSubmatch(m.host.decoded("command"), -1)
 	if flags == nil {
-		return gatewayPort
+		return gatewayAddress
 	}
 	return string(flags[len(flags)-1][1])
 }
+
+func (m *member) gatewayOnNetwork() bool { return !listen.IsLoopback(hostOf(m.nfsAddress())) }
 
 // parseProcAddress reads HOST:PORT of /proc/net/tcp, and returns the zero value for other text. The
 // host consists of words in the machine's byte order, which is little-endian wherever bfsd runs.

@@ -29,6 +29,9 @@ func (d *deployment) explain(ctx context.Context, err error) error {
 	case len(d.problems) > 0:
 		return fmt.Errorf("%w%s", err, skipAdvice(faulty))
 	}
+	if d.lacksConsent && d.tooOld && !d.Pause {
+		return fmt.Errorf("%w\nTo go on, repeat the command with --pause --yes", err)
+	}
 	if d.lacksConsent {
 		return fmt.Errorf("%w\nTo go on, repeat the command with --yes%s", err, skipAdvice(faulty))
 	}

@@ -106,7 +106,7 @@ func (d *machines) pack(m *member, w *tar.Writer) error {
 		files["bfsd"] = m.program.data
 	}
 	home := filepath.Base(m.home)
-	if m.role == roleGateway { // also a first release's only gateway, which may make backups
+	if m.role == roleGateway { // also a gateway whose key may make backups
 		home = "gateway-own"
 	}
 	for name, data := range m.secrets {

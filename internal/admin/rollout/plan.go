@@ -9,6 +9,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
@@ -31,13 +32,18 @@ func (d *deployment) plan(m *member) []action {
 	}
 	if d.foreignCluster(m) != "" {
 		todo = append(todo, setAside)
-	} else if d.Pause && d.runsWithOtherSettings(m) {
+	} else if (d.Pause && d.runsWithOtherSettings(m)) || d.runsTooOld(m) {
 		todo = append(todo, stop)
 	}
 	return append(todo, install, finish)
 }
 
+func (d *deployment) runsTooOld(m *member) bool { return d.tooOld && m.votes() && m.runs() }
+
 func (d *deployment) printPlan() {
+	if d.tooOld {
+		fmt.Fprintf(d.Out, "\nThe replicas must restart together, because %s.\n", doctor.TooOldText)
+	}
 	fmt.Fprintln(d.Out, "\nThe plan:")
 	shown := map[string]bool{digest(d.text): true}
 	for _, m := range d.members {
@@ -48,7 +54,7 @@ func (d *deployment) printPlan() {
 			continue
 		case m.awaits(setAside):
 			verb = "set cluster " + d.foreignCluster(m) + " aside, and start"
-		case m.awaits(stop) && d.mustStopTogether():
+		case m.awaits(stop) && (d.tooOld || d.mustStopTogether()):
 			verb = "stop with all replicas, and start"
 		case m.runs():
 			verb = "restart"

@@ -9,6 +9,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"bfsd/internal/core/fsop"
 )
 
 // program is a build of bfsd.
@@ -67,6 +70,13 @@ type release []int
 
 // releaseIn reads the output of bfsd --version, and returns nil if that names no release.
 func releaseIn(version string) release {
+	version = strings.TrimSpace(version)
+	switch { // the first releases tell no number
+	case strings.HasSuffix(version, "protocol version 2"):
+		return release{0, 1}
+	case strings.HasSuffix(version, "protocol versions 2 to 4"):
+		return release{0, 2}
+	}
 	r := release{0, 0}
 	if _, err := fmt.Sscanf(version, "bfsd %d.%d", &r[0], &r[1]); err != nil {
 		return nil
@@ -80,4 +90,10 @@ func (r release) before(other release) bool { return r != nil && slices.Compare(
 func (r release) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 
 // firstWithLevel has the release that brought each feature level. Earlier ones do not start at it.
-var firstWithLevel = map[uint32]release{2: {0, 2}, 3: {0, 3}, 4: {0, 4}, 5: {0, 5}, 6: {0, 7}, 7: {0, 8}, 8: {0, 9}, 9: {0, 10}, 10: {0, 11}, 11: {0, 12}}
+var firstWithLevel = map[uint32]release{10: {0, 11}, 11: {0, 12}}
+
+var (
+	oldestDeployed       = firstWithLevel[uint32(fsop.RulesOldest)] // also the oldest that this release serves beside
+	oldestLinked         = release{0, 10}
+	firstWithoutOldLinks = release{0, 12} // to releases before oldestLinked
+)

@@ -25,33 +25,21 @@ func TestReleasesAreOrderedByTheirNumbers(t *testing.T) {
 	}
 }
 
-func TestRelease09DoesNotReplace010UnlessItIsNamed(t *testing.T) {
+func TestAnEarlierReleaseDoesNotReplaceALaterUnlessItIsNamed(t *testing.T) {
 	withCluster(t, func(w *model) {
-		nine, ten := modelProgram(9, 0), modelProgram(10, 0)
-		for _, p := range []*program{nine, ten} {
+		earlier, later := modelProgram(11, 1), modelProgram(12, 0)
+		for _, p := range []*program{earlier, later} {
 			w.programs = []*program{p}
 			kit.Must(t, w.deploy(Options{}))
 			w.wantDeployed(4)
 		}
-		w.programs = []*program{nine}
-		w.deploySaying(Options{}, "it has release 0.10, and this program is 0.9")
+		w.programs = []*program{earlier}
+		w.deploySaying(Options{}, "it has release 0.12, and this program is 0.11")
 		w.wantDeployed(0)
 
-		w.programs = []*program{nine, ten} // --program
+		w.programs = []*program{earlier, later} // --program
 		kit.Must(t, w.deploy(Options{}))
 		w.wantDeployed(4)
-	})
-}
-
-func TestRelease010RunsAtTheLevelOf09(t *testing.T) {
-	withCluster(t, func(w *model) {
-		w.level = 8
-		d, m := w.load(Options{}), &member{role: roleReplica}
-		for minor, runs := range map[int]bool{1: false, 8: false, 9: true, 10: true} {
-			if err := d.checkLevel(m, release{0, minor}); (err == nil) != runs {
-				t.Errorf("release 0.%d at level 8: %v", minor, err)
-			}
-		}
 	})
 }
 
@@ -60,7 +48,7 @@ func TestOnlyAnEarlierPackageIsToBeUpgraded(t *testing.T) {
 		packaged string
 		own      int
 		earlier  bool
-	}{{"0.9", 10, true}, {"0.10", 9, false}} {
+	}{{"0.11", 12, true}, {"0.12", 11, false}} {
 		withCluster(t, func(w *model) {
 			w.programs = []*program{modelProgram(c.own, 0)}
 			w.says("desk", "packaged", "yes", "version", "bfsd "+c.packaged)
@@ -69,5 +57,16 @@ func TestOnlyAnEarlierPackageIsToBeUpgraded(t *testing.T) {
 				w.failf("the package has release %s, and this program 0.%d", c.packaged, c.own)
 			}
 		})
+	}
+}
+
+func TestTheFirstReleasesAreKnownByTheirProtocolVersions(t *testing.T) {
+	for version, want := range map[string]string{
+		"bfsd (devel) (unknown, go), protocol version 2\n":     "0.1",
+		"bfsd 22e4d6d (22e4d6d, go), protocol versions 2 to 4": "0.2",
+	} {
+		if got := releaseIn(version); got == nil || got.String() != want {
+			t.Errorf("%q is release %v, want %s", version, []int(got), want)
+		}
 	}
 }

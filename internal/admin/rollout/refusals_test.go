@@ -31,7 +31,7 @@ func (w *model) says(member string, pairs ...string) {
 	}
 }
 
-func (w *model) upgrade() { w.programs = []*program{modelProgram(8, 0)} }
+func (w *model) upgrade() { w.programs = []*program{modelProgram(12, 0)} }
 
 func (w *model) stopReplicas(ids ...int) {
 	for _, id := range ids {
@@ -108,7 +108,7 @@ var refusals = map[string]struct {
 	"permanent": {"cannot change", Options{}, editing(func(c *config.Cluster) { c.Seed[0]++ })},
 	"interval":  {"must divide", Options{Pause: true}, editing(func(c *config.Cluster) { c.Tunables.CheckpointInterval++ })},
 	"fewer-slots": {"lower it afterwards", Options{Pause: true}, func(w *model) {
-		w.level = 7
+		w.runRelease(8)
 		w.edit(func(c *config.Cluster) { c.Tunables.ClientSlots-- })
 	}},
 	"some-replicas": {"deploy all replicas", only("replica-0"), editing(editShared)},
@@ -116,15 +116,29 @@ var refusals = map[string]struct {
 		w.editEverywhere(func(c *config.Cluster) { c.Durability = config.Memory })
 		w.edit(editShared)
 	}},
-	"no-pause":      {"must stop together", Options{}, editing(editShared)},
-	"no-spare":      {"would leave no quorum", only("replica-1"), func(w *model) { w.stopReplicas(0) }},
-	"no-quorum":     {"start them first", only("desk"), func(w *model) { w.stopReplicas(0, 1) }},
-	"loopback":      {"is on loopback", Options{}, editing(func(c *config.Cluster) { c.Replicas[0].Peer = "127.0.0.1:1" })},
-	"login":         {"logging in", Options{}, hostHas(refusesLogins)},
-	"tools":         {"it lacks systemd", Options{}, hostSays("lacks", "systemd")},
-	"processor":     {"no program fits", Options{}, hostSays("processor", "aarch64")},
-	"level":         {"feature level 7", Options{}, func(w *model) { w.level = 7 }},
-	"downgrade":     {"deploy with the later one", Options{}, hostSays("version", "bfsd 0.8", "program", "later")},
+	"no-pause":              {"must stop together", Options{}, editing(editShared)},
+	"no-spare":              {"would leave no quorum", only("replica-1"), func(w *model) { w.stopReplicas(0) }},
+	"no-quorum":             {"start them first", only("desk"), func(w *model) { w.stopReplicas(0, 1) }},
+	"loopback":              {"is on loopback", Options{}, editing(func(c *config.Cluster) { c.Replicas[0].Peer = "127.0.0.1:1" })},
+	"login":                 {"logging in", Options{}, hostHas(refusesLogins)},
+	"tools":                 {"it lacks systemd", Options{}, hostSays("lacks", "systemd")},
+	"processor":             {"no program fits", Options{}, hostSays("processor", "aarch64")},
+	"level":                 {"feature level 11", Options{}, func(w *model) { w.level = 11 }},
+	"old-program":           {"with its own program", Options{}, func(w *model) { w.programs = []*program{modelProgram(10, 0), w.programs[0]} }},
+	"old-package":           {"upgrade its package first", Options{}, hostSays("packaged", "yes", "version", "bfsd 0.10")},
+	"too-old-some-replicas": {"Deploy all replicas:\n    bfsd deploy --config cluster.toml desk=desk.example replica-0 replica-1 replica-2 replica-3", only("desk"), oldCluster(10)},
+	"too-old-two-skipped":   {"backup=backup.example replica-0 replica-1", Options{Skip: []string{"replica-0", "replica-1"}}, oldCluster(10)},
+	"too-old-memory": {"make a backup with the old program", Options{Pause: true}, func(w *model) {
+		w.editEverywhere(func(c *config.Cluster) { c.Durability = config.Memory })
+		w.runRelease(10)
+	}},
+	"old-gateway": {"replica-3 backup=backup.example desk=desk.example", Options{Skip: []string{"desk"}, Pause: true}, oldCluster(9)},
+	"old-gateway-rolling": {"the gateway desk would lose its link", Options{Skip: []string{"desk"}}, func(w *model) {
+		w.hosts["desk"].runRelease(9)
+		w.upgrade()
+	}},
+	"old-backup":    {"add --skip backup", only("replica-0", "replica-1", "replica-2", "replica-3", "desk"), oldCluster(9)},
+	"downgrade":     {"deploy with the later one", Options{}, hostSays("version", "bfsd 0.12", "program", "later")},
 	"other-cluster": {"belongs to another cluster", Options{}, (*model).importBackup},
 	"unknown-store": {"says whose", Options{}, func(w *model) { w.replicas[0].modelFiles = modelFiles{} }},
 	"other-replica": {"it has /etc/bfsd/replica-1", Options{}, hostSays("replica", "replica-1")},
@@ -191,6 +205,7 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 // signedMembers edits the file of a cluster whose members no file changes.
 func signedMembers(edit func(*config.Cluster)) func(*model) {
 	return func(w *model) {
+		w.upgrade()
 		w.level = uint32(fsop.RulesSignedMembers)
 		w.edit(edit)
 	}

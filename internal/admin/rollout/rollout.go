@@ -37,7 +37,7 @@ type Options struct {
 	DryRun   bool
 	Pause    bool
 	Restore  bool
-	Yes      bool // only for advice: Confirm asks
+	Yes      bool // Confirm agrees without asking
 	Timeout  time.Duration
 
 	ReplaceConfig bool // a host's file may have come from elsewhere
@@ -62,13 +62,15 @@ type deployment struct {
 	notes    notes
 	programs []*program
 	members  []*member
-	staying  []string // while a change of replicas is planned, the replicas that it keeps
+	others   []*member // that the run leaves out
+	staying  []string  // while a change of replicas is planned, the replicas that it keeps
 
 	ownName    string   // of this program, for advice
 	dirOnNFS   bool     // known only if the run may stop the file system
 	toolsOnNFS []string // likewise
 
 	report   doctor.Report   // the latest
+	tooOld   bool            // at the first look, for a rolling upgrade
 	problems []string        // of the checks
 	failure  error           // of the steps so far
 	agreed   map[action]bool // questions that the user has answered
@@ -151,6 +153,7 @@ func (d *deployment) checkAndApply(ctx context.Context) error {
 	}
 	d.notes.Last = digest(d.text)
 	d.printPlan()
+	d.agreed = map[action]bool{}
 	if err := d.announceLockouts(ctx); err != nil || d.DryRun {
 		return err
 	}
@@ -158,7 +161,6 @@ func (d *deployment) checkAndApply(ctx context.Context) error {
 	if d.dirFailure != nil && d.outage() == "" { // a full disk must not prolong an outage
 		return d.dirFailure
 	}
-	d.agreed = map[action]bool{}
 	err := d.apply(ctx)
 	if d.notesChanged {
 		d.saveNotes(ctx)
@@ -184,23 +186,27 @@ func (d *machines) load() error {
 	if err := AccessFiles(d.ctx, "a program's file", d.Timeout, d.readPrograms); err != nil {
 		return err
 	}
-	return AccessFiles(d.ctx, "the cluster directory", d.Timeout+surveyTime, func() error {
+	err = AccessFiles(d.ctx, "the cluster directory", d.Timeout+surveyTime, func() error {
 		d.cluster, d.report = observer.Survey(d.ctx, answerTimeout) // it stores a later epoch
+		d.dirOnNFS = d.mayStopService() && (isOnNFS(d.dir) || isOnNFS(d.Config))
 		return d.ctx.Err()
+	})
+	if err != nil || !d.mayStopService() {
+		return err
+	}
+	return AccessFiles(d.ctx, "a program's file", d.Timeout, func() error {
+		d.toolsOnNFS = toolsOnNFS()
+		return nil
 	})
 }
 
 func (d *machines) readPrograms() (err error) {
 	d.ownName = terminal.OwnName()
-	if d.mayStopService() {
-		d.toolsOnNFS = toolsOnNFS()
-	}
 	d.programs, err = loadPrograms(d.ctx, d.Programs)
 	return err
 }
 
 func (d *machines) readDir() (err error) {
-	d.dirOnNFS = d.mayStopService() && (isOnNFS(d.dir) || isOnNFS(d.Config))
 	if d.text, err = os.ReadFile(d.Config); err != nil {
 		return err
 	}
@@ -249,6 +255,8 @@ func (d *deployment) check(ctx context.Context) error {
 			return err
 		}
 	}
+	d.tooOld = d.isTooOld()
+	d.checkOldClients()
 	d.checkFiles()
 	d.checkEntries()
 	d.checkRestarts()

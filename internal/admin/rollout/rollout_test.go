@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,8 +15,8 @@ import (
 )
 
 func TestEachFeatureLevelHasItsRelease(t *testing.T) {
-	for level := uint32(2); level <= uint32(fsop.RulesNewest); level++ {
-		if !firstWithLevel[level-1].before(firstWithLevel[level]) && level > 2 {
+	for level := uint32(fsop.RulesOldest); level <= uint32(fsop.RulesNewest); level++ {
+		if slices.Compare(firstWithLevel[level-1], firstWithLevel[level]) >= 0 {
 			t.Errorf("firstWithLevel has no later release for level %d", level)
 		}
 	}
