@@ -62,6 +62,16 @@ func agreed(block string) string {
 	return strings.ReplaceAll(block, "bfsd deploy", "bfsd deploy --yes")
 }
 
+// forReplica turns a block that is typed for replica 1 into that for another.
+func forReplica(block string, i int) string {
+	return strings.NewReplacer("b.example", replicaHosts[i], "replica-1", fmt.Sprint("replica-", i), "replica 1", fmt.Sprint("replica ", i)).Replace(block)
+}
+
+// forClient turns it into that for a gateway or mirror, whose key is in the directory home.
+func forClient(block, role, host, home string) string {
+	return strings.NewReplacer("b.example", host, "replica-1", home, "replica 1", role).Replace(block)
+}
+
 // The test runs every command in the chapters of the guide.
 func TestGuideHasNoOtherCommands(t *testing.T) {
 	text := kit.Read(t, repoDir+"docs/guide.md")
@@ -77,7 +87,7 @@ func TestGuideHasNoOtherCommands(t *testing.T) {
 }
 
 // TestGuide types the guide's commands word by word on the hosts of a lab. Four machines become a cluster, and another one mounts
-// it; all are upgraded by 0.7's loop, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
+// it; all are upgraded by hand, and restarted with other settings; a backup replaces the cluster by a new one; one of the four stops and
 // comes back; another dies, and a spare machine replaces it; all are upgraded without their first
 // keys; the spare dies, too, and is replaced by editing files; then a third dies, so the new one is needed.
 // The new cluster gets a mirror. Firewalls open only the ports that the guide lists.
@@ -86,7 +96,7 @@ func TestGuide(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, "a.example", "b.example", "c.example", "d.example", "e.example", "f.example", laptop, offsite)
 	l.raiseFirewalls()
-	parts := guide(t, map[string]int{"": 6, "upgrade": 3, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 2, "replace": 3, "mirror": 1})
+	parts := guide(t, map[string]int{"": 6, "upgrade": 3, "upgrade_hand": 1, "rolling": 1, "together": 1, "backup": 1, "restore": 3, "edit": 2, "replace": 3, "mirror": 1})
 	tree := sourceTree(t, workplace(t))
 	if !tier.Third() {
 		l.tools = append(l.tools, quickBuild, "BFSD_TRIMPATH=false")
@@ -97,10 +107,11 @@ func TestGuide(t *testing.T) {
 	l.agree(tree, 0, 1, 2, 3)
 	l.sh(laptop, "grep -x 'four of us have this' /mnt/bfsd/hello\numount /mnt/bfsd\nsystemctl stop bfsd-gateway")
 	l.sh(desk, "cp -a "+copied+" /mnt/bfsd/tree && sync")
-	for _, host := range append([]string{desk}, replicaHosts...) {
-		l.sh(host, "mkdir bfsd") // as an installation by hand leaves it
+	for i := range replicaHosts {
+		l.follow(tree, forReplica(parts["upgrade_hand"][0], i))
+		l.operate(tree, "bfsd wait")
 	}
-	l.follow(tree, strings.ReplaceAll(oldGuide(t)["upgrade"][0], "make release\n", ""))
+	l.follow(tree, forClient(parts["upgrade_hand"][0], "gateway", desk, ""))
 	l.sh(desk, "systemctl stop bfsd-gateway")
 	l.operate(tree, recoveryPage(t)["The mount hangs"][0])
 	l.agree(tree, 0, 1, 2, 3)

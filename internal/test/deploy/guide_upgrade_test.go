@@ -12,20 +12,6 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// lastWithLoops is release 0.7, whose manual has loops over the hosts. Users have them in scripts.
-var lastWithLoops = releases.Commit("0.7")
-
-// oldGuide returns the commands of that manual, by part.
-func oldGuide(t *testing.T) map[string][]string {
-	t.Helper()
-	prereq.History(t, lastWithLoops)
-	var pages strings.Builder
-	for _, page := range []string{"guide", "upgrading", "mirror"} {
-		pages.WriteString(outputOf(t, "git", "show", lastWithLoops+":docs/"+page+".md"))
-	}
-	return partsOf(pages.String())
-}
-
 // busyWriter makes numbered files until it is told to stop, and appends to one that stays open.
 const busyWriter = `set -e
 exec 3>>/mnt/bfsd/journal
@@ -40,21 +26,20 @@ until [ -e /root/stop ]; do
 done
 touch /root/ended`
 
-// Five machines with systemd are installed by the guide and the program of release 0.7. Today's
+// Five machines with systemd are installed by the guide and the program of the last release. Today's
 // checklist upgrades them, goes back once, and upgrades them for good, while the desk writes.
 func TestGuideUpgradesAnEarlierRelease(t *testing.T) {
 	tier.Hours(t)
 	parts := guide(t, map[string]int{"upgrade_check": 1, "upgrade": 3, "upgrade_back": 1})
-	old := oldGuide(t)[""]
+	prereq.History(t, releases.Last())
+	old := partsOf(outputOf(t, "git", "show", releases.Last()+":docs/guide.md"))[""]
 	l := newLab(t, replicaHosts...)
 	oldTree := filepath.Join(l.dir, "old")
 	outputOf(t, "git", "clone", "--quiet", "--shared", repoDir, oldTree)
-	outputOf(t, "git", "-C", oldTree, "checkout", "--quiet", lastWithLoops)
+	outputOf(t, "git", "-C", oldTree, "checkout", "--quiet", releases.Last())
 	tree := sourceTree(t, t.TempDir())
 	l.follow(tree, "make release")
-	for _, block := range old[:6] {
-		l.follow(oldTree, block)
-	}
+	l.follow(oldTree, strings.Join(old[:5], "")) // in one terminal, and without the laptop
 	l.sh(desk, "touch written\nsystemd-run --unit bfsd-writer sh -c '"+strings.ReplaceAll(busyWriter, "$", "$$")+"'")
 	l.awaitWrites()
 	l.operate(oldTree, parts["upgrade_check"][0])

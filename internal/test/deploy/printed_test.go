@@ -42,8 +42,10 @@ var notTyped = map[string]string{
 	"bfsd handles renew":         "needs the data of release 0.1: TestHandlesOfTheFirstReleaseAreRenewed of internal/test/e2e types it",
 	"bfsd put":                   "only named as the next step: the tests of docs/moving.md in internal/test/e2e type it",
 
-	"bfsd up --take-over":                   "needs a copy of bfsd up's directory: TestOnlyTheOriginalServesItsMounts of cmd/bfsd types it",
-	"bfsd backup create --output --stopped": "the situation of bfsd backup create --stopped adds --output, and so does TestThePageOfRecovery",
+	"bfsd deploy --pause":                     "needs a cluster of release 0.10: TestDeployUpgradesRelease010WithAPause types it",
+	"bfsd export-policy upgrade --keep-hosts": "as bfsd export-policy upgrade",
+	"bfsd up --take-over":                     "needs a copy of bfsd up's directory: TestOnlyTheOriginalServesItsMounts of cmd/bfsd types it",
+	"bfsd backup create --output --stopped":   "the situation of bfsd backup create --stopped adds --output, and so does TestThePageOfRecovery",
 }
 
 // The commands besides bfsd's that messages can name. The second kind are also words, or names of

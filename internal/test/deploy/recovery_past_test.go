@@ -30,16 +30,22 @@ fi
 systemctl start bfsd-replica@$i`
 )
 
-// livePast gives the cluster its machines, and changes that the replicas' cluster.toml lacks. It
-// types the blocks of release 0.7, which must work with today's files.
-func (r *rescuer) livePast() {
-	old := oldGuide(r.t)
-	r.inTree(old[""][2] + old[""][3])
-	if r.hasDesk() {
-		r.inTree(old[""][4])
-		r.sh(desk, "rm /mnt/bfsd/hello")
+// installReplicas does so by hand, which leaves no deploy.json.
+func (r *rescuer) installReplicas() {
+	r.t.Helper()
+	for i := range replicaHosts {
+		r.inTree(forReplica(r.guide["hand"][0], i))
 	}
-	r.inTree(old[""][5])
+	r.do("bfsd wait")
+}
+
+// livePast gives the cluster its machines, and changes that the replicas' cluster.toml lacks.
+func (r *rescuer) livePast() {
+	r.installReplicas()
+	if r.hasDesk() {
+		r.inTree(forClient(r.guide["hand"][0], "gateway", desk, "gateway-100"))
+	}
+	r.do("rm -rf gateway-100")
 	r.at(ownDisk, 0, 2, 3)
 	r.do("bfsd wait")
 
@@ -52,7 +58,8 @@ func (r *rescuer) livePast() {
 		r.do("bfsd deploy desk=desk.example")
 	}
 	r.sh(offsite, "mkdir /var/lib/bfsd-mirror; mount -t tmpfs disk /var/lib/bfsd-mirror")
-	r.inTree(old["mirror"][0])
+	r.do("bfsd backup add-key mirror")
+	r.inTree(forClient(r.guide["hand"][0], "mirror", offsite, "backup-104"))
 	r.do("bfsd member rotate-keys")
 }
 

@@ -66,10 +66,7 @@ func TestARescueBesideADeadMachine(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	r := newRescuer(t)
-	for i, host := range replicaHosts {
-		r.inTree(r.guide["hand"][0], "b.example", host, "replica-1", fmt.Sprint("replica-", i), "replica 1", fmt.Sprint("replica ", i))
-	}
-	r.do("bfsd wait")
+	r.installReplicas()
 	r.do("mkdir /root/lost")
 	r.do("mv * /root/lost")
 	r.hosts["a.example"].die()

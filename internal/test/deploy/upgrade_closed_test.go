@@ -23,11 +23,18 @@ var lastOpen = releases.Commit("0.11")
 // That release stays as ../old. guests are the hosts that mount.
 func newOpenFleet(t *testing.T, guests ...string) *fleet {
 	t.Helper()
-	old := testbin.Commit(t, lastOpen)
+	f := newOldFleet(t, lastOpen, "--max-bytes 1GiB", guests...)
+	f.succeeds("../old deploy")
+	return f
+}
+
+// newOldFleet makes a cluster directory with the program of a commit, and installs nothing.
+func newOldFleet(t *testing.T, commit, initFlags string, guests ...string) *fleet {
+	t.Helper()
+	old := testbin.Commit(t, commit)
 	f := &fleet{lab: startLab(t, false, append(guests, replicaHosts...)), replicas: replicaHosts}
 	f.follow(f.home(), "mkdir bin\ncp "+testbin.Bfsd(t)+" bin/bfsd\ncp "+old+" old")
-	f.follow(f.home(), "./old init --dir c --max-bytes 1GiB --gateways desk --hosts "+strings.Join(replicaHosts, ","))
-	f.succeeds("../old deploy")
+	f.follow(f.home(), "./old init --dir c "+initFlags+" --gateways desk --hosts "+strings.Join(replicaHosts, ","))
 	return f
 }
 
@@ -129,8 +136,7 @@ func TestDeployUpgradesAnOpenGatewayBesideAWriter(t *testing.T) {
 	f.sh(desk, gatewayOnTheNetwork)
 	f.succeeds("../old deploy desk=desk.example")
 	f.sh(laptop, "mkdir -p /mnt/bfsd\nmount -t nfs -o vers=4,hard,port=12049,nosuid,nodev "+f.address(desk)+":/ /mnt/bfsd")
-	f.sh(laptop, "touch written\ncat >writer <<'END'\n"+busyWriter+"\nEND\nsetsid sh -c 'sh writer; touch gone' >writer.log 2>&1 </dev/null &")
-	f.awaitLaptop()
+	f.startWriter(laptop)
 
 	state := func() string { return f.state() + f.sh(desk, "systemctl show -p MainPID bfsd-gateway") }
 	before := state()
@@ -149,7 +155,7 @@ func TestDeployUpgradesAnOpenGatewayBesideAWriter(t *testing.T) {
 	f.wantTodaysProgram()
 	f.awaitLevel(10)
 	f.says("bfsd status", 1, "bfsd export-policy upgrade")
-	f.awaitLaptop()
+	f.awaitWriter(laptop)
 
 	_, findings, _ := strings.Cut(out, "bfsd doctor:")
 	decision := keepCommand.FindString(findings)
@@ -159,18 +165,36 @@ func TestDeployUpgradesAnOpenGatewayBesideAWriter(t *testing.T) {
 	f.succeeds(decision)
 	f.awaitLevel(11)
 	f.succeeds("bfsd status\nbfsd doctor")
-	f.awaitLaptop()
+	f.awaitWriter(laptop)
 
-	f.sh(laptop, "touch stop\nuntil [ -e gone ]; do sleep 0.2; done\ncat writer.log\ntest -e ended\numount /mnt/bfsd")
-	written := f.sh(laptop, "cat written")
-	// The desk's kernel has cached none of these files.
+	f.stopWriter(laptop)
+	f.sh(laptop, "umount /mnt/bfsd")
+	f.checkWritten(f.sh(laptop, "cat written")) // the desk's kernel has cached none of these files
+}
+
+// startWriter runs busyWriter on a host that mounts.
+func (f *fleet) startWriter(host string) {
+	f.t.Helper()
+	f.sh(host, "touch written\ncat >writer <<'END'\n"+busyWriter+"\nEND\nsetsid sh -c 'sh writer; touch gone' >writer.log 2>&1 </dev/null &")
+	f.awaitWriter(host)
+}
+
+// stopWriter fails if the writer has met an error.
+func (f *fleet) stopWriter(host string) {
+	f.t.Helper()
+	f.sh(host, "touch stop\nuntil [ -e gone ]; do sleep 0.2; done\ncat writer.log\ntest -e ended")
+}
+
+// checkWritten compares the files at the desk with the numbers that a writer has noted.
+func (f *fleet) checkWritten(written string) {
+	f.t.Helper()
 	journal := f.sh(desk, "cat /mnt/bfsd/journal")
 	if journal != written {
-		t.Fatalf("the laptop has appended\n%s\nbut the file has\n%s", written, journal)
+		f.t.Fatalf("the writer has appended\n%s\nbut the file has\n%s", written, journal)
 	}
 	files := strings.Count(written, "\n")
 	f.sh(desk, fmt.Sprintf("for n in $(seq %d); do seq $n $((n + 999)); done >want\ncd /mnt/bfsd\ncat $(seq %[1]d) | cmp - /root/want", files))
-	t.Logf("%d files and appends are whole", files)
+	f.t.Logf("%d files and appends are whole", files)
 }
 
 // callFromHighPort leaves a connection from the administrator's machine to a gateway open.
@@ -188,10 +212,10 @@ func (f *fleet) callFromHighPort(gateway string) *nfsclient.Client {
 	return c
 }
 
-// awaitLaptop waits until its busyWriter has made ten more files.
-func (f *fleet) awaitLaptop() {
+// awaitWriter waits until a host's busyWriter has made ten more files.
+func (f *fleet) awaitWriter(host string) {
 	f.t.Helper()
-	f.sh(laptop, `goal=$(($(wc -l <written) + 10))
+	f.sh(host, `goal=$(($(wc -l <written) + 10))
 until [ "$(wc -l <written)" -ge $goal ]; do
   [ ! -e gone ] || { cat writer.log; exit 1; }
   sleep 0.2
