@@ -43,8 +43,8 @@ func (r *run) checkChange(ledger *epoch.Ledger) error {
 		return err
 	}
 	if away := s.gatewaysAway(clients); len(away) > 0 {
-		r.sayf("These gateways are not connected: %s. Each learns of the change when it returns, or needs the new cluster.toml if it reaches no replica that it knows. "+
-			"A gateway that runs release 0.3 or older needs an upgrade first.", strings.Join(away, ", "))
+		r.sayf("These gateways are not connected: %s. Each learns of the change when it returns, or needs the new cluster.toml if it reaches no replica that it knows.",
+			strings.Join(away, ", "))
 	}
 	last := r.Steps[len(r.Steps)-1]
 	r.warnOfSharedHosts(last)

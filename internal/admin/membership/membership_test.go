@@ -115,9 +115,9 @@ func TestWhatForbidsAnOrder(t *testing.T) {
 		"one without its key":  {func(s *survey) { s.answers[1].Epoch.Keys = nil }, "lacks the key"},
 		"one accepted":         {func(s *survey) { s.offers[1], s.despite = nil, []uint32{1} }, ""},
 		"two accepted":         {func(s *survey) { s.offers[1], s.offers[2], s.despite = nil, nil, []uint32{1, 2} }, "it needs 3"},
-		"an old gateway":       {report(2, observe.Gateway{ID: 100, Host: "h"}), "desk at h does not know epochs"},
-		"a lie about one":      {report(1, observe.Gateway{ID: 100}), ""},
-		"a refusing gateway":   {report(2, observe.Gateway{ID: 100, KnowsEpochs: true, Refuses: "why"}), "would refuse the change (why)"},
+		"a willing gateway":    {report(2, observe.Gateway{ID: 100}), ""},
+		"a lie about one":      {report(1, observe.Gateway{ID: 100, Refuses: "why"}), ""},
+		"a refusing gateway":   {report(2, observe.Gateway{ID: 100, Host: "h", Refuses: "why"}), "desk at h would refuse the change (why)"},
 	} {
 		s := healthy()
 		test.spoil(s)

@@ -114,15 +114,12 @@ func (s *survey) gateways() map[uint32][]observe.Gateway {
 // gatewaysLeftBehind names the connected gateways whose mounts would hang after the change.
 func (s *survey) gatewaysLeftBehind() (faults []string) {
 	for id, reports := range s.gateways() {
-		reports = slices.DeleteFunc(reports, func(g observe.Gateway) bool { return g.KnowsEpochs && (g.Refuses == "" || s.offers == nil) })
+		reports = slices.DeleteFunc(reports, func(g observe.Gateway) bool { return g.Refuses == "" || s.offers == nil })
 		if len(reports) <= s.now.F() {
 			continue
 		}
-		why := "does not know epochs: upgrade it to release 0.4 or later, or stop it"
-		if g := reports[0]; g.KnowsEpochs {
-			why = fmt.Sprintf("would refuse the change (%s): restart it with this cluster.toml, or stop it", g.Refuses)
-		}
-		faults = append(faults, fmt.Sprintf("gateway %s at %s %s", s.now.FrontEndName(wire.ClientID(id)), reports[0].Host, why))
+		faults = append(faults, fmt.Sprintf("gateway %s at %s would refuse the change (%s): restart it with this cluster.toml, or stop it",
+			s.now.FrontEndName(wire.ClientID(id)), reports[0].Host, reports[0].Refuses))
 	}
 	slices.Sort(faults)
 	return faults

@@ -198,7 +198,7 @@ func TestWouldAcceptForetellsWhatAClientDoes(t *testing.T) {
 			}
 		}
 	}
-	if err := follow.WouldAccept("", &link.Order); !errors.Is(err, follow.ErrOldRelease) {
-		t.Errorf("got %v, want ErrOldRelease", err)
+	if err := follow.WouldAccept("", &link.Order); !errors.Is(err, epoch.ErrUntrusted) {
+		t.Errorf("got %v, want ErrUntrusted", err)
 	}
 }

@@ -3,7 +3,6 @@ package follow
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,9 +21,6 @@ const (
 	// wordsMax keeps the text within what a certificate may carry.
 	wordsMax = 400
 )
-
-// ErrOldRelease means that a client's release knows no epochs.
-var ErrOldRelease = errors.New("its release cannot follow a change of replicas")
 
 func fingerprint(role wire.Role, id uint32, key auth.PublicKey) string {
 	sum := sha256.Sum256(fmt.Appendf(key.Bytes(), "%d %d", role, id))
@@ -46,12 +42,9 @@ func Knows(chain *epoch.Chain) string {
 }
 
 // WouldAccept says why a client with a PeerStats.Knows might refuse the link that a plan leads to:
-// ErrOldRelease, or epoch.ErrUntrusted. nil means that it accepts the seals of any quorum.
+// an epoch.ErrUntrusted. nil means that it accepts the seals of any quorum.
 func WouldAccept(knows string, plan *epoch.Order) error {
 	words := strings.Fields(knows)
-	if len(words) == 0 || words[0] != knowsMark {
-		return ErrOldRelease
-	}
 	var unknown []int
 	for id, key := range plan.From {
 		if !slices.Contains(words, fingerprint(wire.RoleReplica, uint32(id), key)) {
