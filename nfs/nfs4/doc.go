@@ -1,7 +1,6 @@
 // Package nfs4 serves NFS versions 4.1 (RFC 8881) and 4.2, without delegations, pNFS and named
 // attributes. Of version 4.2 (RFC 7862) it has holes, copies within the server and extended
-// attributes (RFC 8276). A minor version (minor.go) is served once its feature level is in force
-// (level.go).
+// attributes (RFC 8276). minor.go has what differs between the minor versions.
 //
 // A call is a COMPOUND: a list of operations on a current file handle. They become the same
 // operations of the file system as the calls of version 3, so replicas learn nothing of this

@@ -101,8 +101,7 @@ func (files recentFiles) due(newest uint64) []uint64 {
 	return append(closed, open[:min(len(open), checksMax)]...)
 }
 
-// readAttrs returns the attributes of inodes. They are nil for one that is gone, and for all before
-// fsop.RulesOwnAttr.
+// readAttrs returns the attributes of inodes. They are nil for one that is gone.
 func readAttrs(with Ask, inodes []uint64) (map[uint64]*fsop.Attr, error) {
 	attrs := map[uint64]*fsop.Attr{}
 	for len(inodes) > 0 {

@@ -152,7 +152,7 @@ func (m *Mount) releaseFormer(call Caller) error {
 		if err != nil {
 			return err
 		}
-		page := r.(*fsop.LockLivesResult) // empty at the first feature level
+		page := r.(*fsop.LockLivesResult)
 		for _, c := range page.Lives {
 			if after = c.Number; c.Via != m.via || !strings.HasPrefix(c.Name, holderPrefix) {
 				continue

@@ -21,8 +21,8 @@ func (a *Fill) check() *OpError {
 	return atMost(ObserveMax, EINVAL, "entries of up to %d bytes", a.Entries)
 }
 
-// Observe is what earlier feature levels and gateways have for Fill. Instead of export roots it reads
-// the directories above the object.
+// Observe is the predecessor of Fill. Nothing sends it, but logs and a primary of release 0.11 may
+// order it. Instead of export roots it reads the directories above the object.
 type Observe struct {
 	Object  Handle
 	Entries uint32

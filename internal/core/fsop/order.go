@@ -38,8 +38,8 @@ type Order struct {
 	// After is the request that the primary should propose first. That is advice, which makes EORDER
 	// rare. The backend sets it.
 	After chain.Name
-	// Sorted says that the front end has waited for swapped writes itself. Those of release 0.10 leave
-	// it to the state to notice them (SkipsWrites).
+	// Sorted says that the front end has waited for swapped writes itself. Logs may have orders
+	// without it, for which the state notices such writes (SkipsWrites).
 	Sorted bool
 
 	// Unfinished is how many calls for this file the writer has lately had in flight. It and the rest are not encoded.
