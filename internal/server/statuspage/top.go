@@ -62,8 +62,6 @@ func askRates(ctx context.Context, client *http.Client, cluster *config.Cluster,
 	err := Get(ctx, client, Token(cluster), addr, "/api/top", topBytesMax, &report)
 	refusal, _ := errors.AsType[statusError](err)
 	switch {
-	case refusal.code == http.StatusNotFound:
-		return activity.Rates{}, errors.New("it needs an upgrade to release 0.9")
 	case refusal.code == http.StatusServiceUnavailable:
 		return activity.Rates{}, errors.New("it is not ready")
 	case errors.Is(err, context.DeadlineExceeded):
