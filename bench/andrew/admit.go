@@ -10,8 +10,8 @@ import (
 	"bfsd/replica/config"
 )
 
-// isClosed reports whether the server's program admits only the hosts that a command names. Releases
-// before 0.12, which --old may name, admit all and lack the flags.
+// isClosed reports whether the server's program admits only the hosts that a command names. Release
+// 0.11, which --old may name, admits all and lacks the flags.
 func (s *server) isClosed(ctx context.Context) (bool, error) {
 	help, err := s.Bfsd(ctx, "up", "--help").Output()
 	if err != nil {

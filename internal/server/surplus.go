@@ -20,7 +20,7 @@ func findSurplus(state *fsstate.Snapshot) surplus {
 	files := fileUse(state)
 	excess, limit := files.Excess()
 	names, bytes, err := snapshots.Advise(snapshots.Of(state), excess, limit)
-	if err != nil { // the rules in force are too old
+	if err != nil { // as in an old store, before its first new batch
 		return surplus{}
 	}
 	return surplus{&observe.Surplus{Snapshots: append([]string{}, names...), Bytes: bytes}, files.Snapshots}

@@ -8,7 +8,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// Earlier releases must find the record that they would have written.
+// Readers of the log must find the record that would have been written with its pages.
 func TestARecordWithoutItsPagesIsTheSameOnceTheyAreBack(t *testing.T) {
 	op := bytes.Repeat([]byte("page"), 20*wire.PageSize/4+9)
 	paged := wire.NewPagedRequest(100, 1, 2, 0, 3, op, make([]byte, 20*wire.LabelSize))

@@ -77,14 +77,14 @@ func (c *Core) resendReply(cs *clientSlot, number uint64, repeated, replier bool
 	}
 	m := c.newReply(cs, cs.last, cs.lastSeq, d)
 	out.add(Reply{Client: cs.client, Reply: m}) // another replica may still have the bytes
-	if number == cs.last && repeated {          // if none has, f+1 say that it was overtaken, which clients of all releases understand
+	if number == cs.last && repeated {          // if none has, f+1 say that it was overtaken
 		out.add(Reply{Client: cs.client, Reply: c.newReply(cs, cs.last+1, cs.lastSeq, wire.NullDigest)})
 	}
 }
 
 // reply answers a client: the designated replier sends the result, the others its digest (TOCS §5, digest replies).
 func (c *Core) reply(cs *clientSlot, number uint64, seq wire.Seq, result wire.Result, full bool, out *Effects) {
-	if !c.clients.serves(cs.slot) { // a reply would make a client of release 0.9 keep using the slot
+	if !c.clients.serves(cs.slot) { // a reply would tell the client that the slot is in service
 		return
 	}
 	r := c.newReply(cs, number, seq, result.Digest)

@@ -9,7 +9,7 @@ import (
 
 // The replicas sign the state, but not the cluster.toml beside it: a wrong bit there could give a gateway another's
 // name, and so its exports. Nor does a wrong signature reveal damage: the replica's key may have been replaced. So the
-// copy of cluster.toml contains a digest of itself and of the manifest, in two comments, which earlier releases ignore.
+// copy of cluster.toml contains a digest of itself and of the manifest, in two comments, so that it stays a valid cluster.toml.
 // A wrong bit can hit only one of them; the other tells a sealed copy from one of an earlier release, which has none.
 // The seal reveals damage, not forgery: only a trusted cluster.toml says whose signatures count.
 // An archive's chain counts as the end of its manifest.

@@ -35,7 +35,7 @@ type State struct {
 	ClusterFile []byte    `json:"cluster_file"`
 }
 
-// head is the stored record. Release 0.5 knows the fields up to Mark, and drops the others.
+// head is the stored record. One that release 0.5 has written ends with Mark.
 type head struct {
 	Format   int       `json:"format"`
 	State    *State    `json:"state"`    // nil until the first one is whole

@@ -101,7 +101,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 }
 
 // keptHosts converts the names of PlanUpgrade for exports.Decision. An own host is kept at its addresses,
-// too, because earlier releases and levels know it only by those.
+// too, because levels below fsop.RulesClosed know it only by those.
 func (o *Operator) keptHosts(policy []fsstate.Export, listeners map[string]doctor.Listener, keep map[string][]string) (map[fsstate.FrontEnd][]string, error) {
 	kept := map[fsstate.FrontEnd][]string{}
 	for _, name := range slices.Sorted(maps.Keys(keep)) {
@@ -152,7 +152,7 @@ func (o *Operator) recentHosts() (*sightings, error) {
 	if err != nil {
 		return nil, err
 	}
-	if head.Status != fsop.OK { // the feature level has no audit log, and no list of locks
+	if head.Status != fsop.OK { // this key may read neither the audit log nor the list of locks
 		return seen, nil
 	}
 	seen.audited = head.History.Settings.On

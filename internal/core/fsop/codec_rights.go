@@ -6,8 +6,8 @@ import (
 	"bfsd/internal/base/msgpack"
 )
 
-// From RulesACL on an encoded operation may have two more parts. Earlier releases must refuse them,
-// and would skip new fields of a struct. So each changes the first byte:
+// From RulesACL on an encoded operation may have two more parts. Earlier rules must refuse them,
+// and a decoder skips unknown fields of a struct. So each changes the first byte:
 //
 //   - Groups that the front end has looked up precede the operation: groupsMark, their number
 //     (2 bytes) and each of them (4 bytes), big-endian. The envelope keeps those of the call.
@@ -96,7 +96,7 @@ func (c *cursor) hotOpWithUmask(args Args) bool {
 }
 
 // decodeWithRights decodes rights, and the arguments that follow them. Empty rights are an error,
-// because InForce could not see that earlier releases refuse the operation.
+// because InForce could not see that earlier rules refuse the operation.
 func decodeWithRights(b []byte, args Args) error {
 	var r rights
 	rest, err := decodeValue(b, &r)

@@ -163,7 +163,7 @@ const (
 )
 
 // LockClients lists the clients with records on files that the front end serves, from number
-// After+1 on. Locks, requests and reservations are records.
+// After+1 on. Locks, requests and reservations are records. Front ends send LockLives, but logs may have this.
 type LockClients struct {
 	After uint64
 }

@@ -13,7 +13,7 @@ import (
 // nobody can forge one, even at a front end that knows no TLS.
 //
 // In Export.Machines the machine's name follows its key, in addresses that no caller has. Replicas
-// need no rule for names, and backups and earlier releases keep them.
+// need no rule for names, and backups keep them.
 const (
 	keyTag  = 0 // the second byte of a key's address
 	nameTag = 1 // and of a piece of a name

@@ -13,8 +13,8 @@ const RulesSignedMembers Rules = 11
 
 // A rescue cannot be signed, because the keys are lost. So its file must differ from every file
 // that lies around: its only operator, the heir, has a number that no client has had, and a name
-// that says when the rescue began. The name carries that time because earlier releases, which may
-// still run the replicas, refuse a file or a vote with another field.
+// that says when the rescue began. The name carries that time because release 0.11, which may
+// still run the replicas, refuses a file or a vote with another field.
 
 const (
 	// RescueLifetime is how long the file of a rescue can take effect. An abandoned one must not

@@ -60,8 +60,8 @@ type ReadResult struct {
 	Data []byte
 }
 
-// WriteResult answers Write. With ENOSPC or EDQUOT nothing is written, and from feature level 8 on
-// Count says how many of the first bytes would have fitted.
+// WriteResult answers Write. With ENOSPC or EDQUOT nothing is written, and Count says how many of
+// the first bytes would have fitted (RulesSpace).
 type WriteResult struct {
 	Head
 	Wcc   Wcc

@@ -45,7 +45,7 @@ func work(args Args) int {
 }
 
 // EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
-// none. It depends on the rules, because a primary of an earlier release counts fewer kinds.
+// none. It depends on the rules, because batches were cut by those of their time.
 func EncodedWork(b []byte, rules Rules) int {
 	if bundle, ok := CutBundle(b); ok && rules >= RulesBundles {
 		return bundle.work()

@@ -9,7 +9,7 @@ import (
 
 // A cluster that has begun twice has two histories under the same keys, and a link of one is valid
 // in the other. So a replica ends each answer with a line about its own beginning. That follows the
-// empty line, where releases before 0.12 stop reading.
+// empty line, where release 0.11 stops reading.
 
 // Beginning compares a replica's history with those of others (replica/internal/origin).
 type Beginning interface {
