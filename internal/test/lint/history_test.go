@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -11,10 +12,30 @@ import (
 )
 
 func TestOnlyTheChangelogHasHistory(t *testing.T) {
+	checkPages(t, checkHistory, ":!CHANGELOG.md")
+}
+
+func TestTheManualDescribesOneRelease(t *testing.T) {
+	changelog, err := os.ReadFile("../../../CHANGELOG.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest := regexp.MustCompile(`(?m)^## (\d+\.\d+)`).FindSubmatch(changelog)
+	if newest == nil {
+		t.Fatal("the changelog names no release")
+	}
+	check := func(file, text string) []string { return checkOneRelease(file, text, string(newest[1])) }
+	// TESTING.md and the pages in testdata describe the stored data of each release.
+	checkPages(t, check, ":!CHANGELOG.md", ":!docs/upgrading.md", ":!docs/known-faults.md", ":!TESTING.md", ":!*/testdata/*")
+}
+
+// checkPages applies a rule to all pages but those that the pathspecs exclude.
+func checkPages(t *testing.T, check func(file, text string) []string, excluded ...string) {
+	t.Helper()
 	const root = "../../.."
 	prereq.History(t, "HEAD")
-	out, err := exec.CommandContext(t.Context(), "git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard",
-		"*.md", ":!CHANGELOG.md").Output()
+	args := append([]string{"-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"}, excluded...)
+	out, err := exec.CommandContext(t.Context(), "git", args...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +51,7 @@ func TestOnlyTheChangelogHasHistory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, v := range checkHistory(page, string(text)) {
+		for _, v := range check(page, string(text)) {
 			t.Error(v)
 		}
 	}
@@ -47,6 +68,21 @@ func TestTheHistoryRuleSeesHashesAndDates(t *testing.T) {
 		"User 4294967295 defaced an ed25519 key in 1970.":    0,
 	} {
 		if v := checkHistory("x.md", text); len(v) != want {
+			t.Errorf("%q: got %q, want %d violations", text, v, want)
+		}
+	}
+}
+
+func TestTheReleaseRuleSeesEarlierReleasesAndLevels(t *testing.T) {
+	for text, want := range map[string]int{
+		"Release 0.2 sends none, nor do releases up to 0.3.":            2,
+		"This needs feature level 9 and a front end of 0.10 or later.":  2,
+		"Below [feature level](upgrading.md#levels) 11, they wait.":     1,
+		"From rules 5 on it does, but not below level 8.":               2,
+		"Release 0.12 is in development, and the feature level rises.":  0,
+		"It needs `ktls-utils` 0.10 or later, and waits from 0.5 s on.": 0,
+	} {
+		if v := checkOneRelease("x.md", text, "0.12"); len(v) != want {
 			t.Errorf("%q: got %q, want %d violations", text, v, want)
 		}
 	}
