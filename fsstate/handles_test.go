@@ -156,18 +156,18 @@ func TestCachesGetOnlyRenewedHandles(t *testing.T) {
 		c, fill := NewCopy(), &fsop.Fill{Object: file, Begin: true}
 		var ask Args = fill
 		if observes {
-			ask = fill.Observe(true)
+			ask = &Observe{Object: file, Begin: true}
 		}
 		c.Fill(fill, must[*ObserveResult](w, superuser, ask), always)
 		wantAnswers := func(when string) {
 			t.Helper()
 			op := &Op{Args: &GetAttr{Object: file}}
 			want, _ := w.fs.Query(EncodeOp(op))
-			got, _, _ := c.Try(FirstGateway, op)
+			got := c.Attempt(FirstGateway, op).Result
 			if got == nil || !bytes.Equal(EncodeResult(got), want) {
 				t.Errorf("%s %v, the cache answers the new handle with %+v", when, ask.Kind(), got)
 			}
-			got, _, _ = c.Try(FirstGateway, &Op{Args: &GetAttr{Object: old}})
+			got = c.Attempt(FirstGateway, &Op{Args: &GetAttr{Object: old}}).Result
 			if got != nil && got.Code() != ESTALE {
 				t.Errorf("%s %v, the cache answers the old handle with %+v", when, ask.Kind(), got)
 			}

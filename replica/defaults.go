@@ -2,10 +2,10 @@ package replica
 
 import (
 	"bfsd/internal/core/epoch"
+	"bfsd/internal/core/lease"
 	"bfsd/internal/core/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
-	"bfsd/replica/promise"
 	"bfsd/replica/wire"
 )
 
@@ -117,7 +117,7 @@ func (d defaults) QueryPaged(c wire.ClientID, op []byte, _ bool, _ []byte) (wire
 	return wire.NewResult(b), ok
 }
 
-func (defaults) Effects(bool) (promise.Extent, []byte) {
+func (defaults) Effects(bool) (lease.Extent, []byte) {
 	panic("replica: read leases are in use, but the service is no FollowedService")
 }
 

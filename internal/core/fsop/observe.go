@@ -32,23 +32,11 @@ type Observe struct {
 // ObserveMax bounds Entries, in bytes.
 const ObserveMax = 512 << 10
 
-// Released gateways send these as Observe.Entries. Both are too small for any entry.
+// Values of Observe.Entries that are too small for any entry.
 const (
-	observeSiblings = 1
+	ObserveSiblings = 1 // stands for Fill.Siblings
 	observeAlone    = 2
 )
-
-// Observe returns the nearest Observe. above says that answers depend on the directories above.
-func (a *Fill) Observe(above bool) *Observe {
-	o := &Observe{Object: a.Object, Entries: a.Entries, Begin: a.Begin}
-	switch {
-	case a.Siblings:
-		o.Entries = observeSiblings
-	case a.Entries == 0 && !above:
-		o.Entries = observeAlone
-	}
-	return o
-}
 
 // AsFill returns what a Fill or an Observe asks for. alone says that a Copy takes only the object
 // itself from the result.
@@ -57,7 +45,7 @@ func AsFill(args Args) (a Fill, alone bool) {
 	if !old {
 		return *args.(*Fill), false
 	}
-	return Fill{Object: o.Object, Begin: o.Begin, Entries: o.Entries, Siblings: o.Entries == observeSiblings}, o.Entries == observeAlone
+	return Fill{Object: o.Object, Begin: o.Begin, Entries: o.Entries, Siblings: o.Entries == ObserveSiblings}, o.Entries == observeAlone
 }
 
 // ObserveResult answers Fill and Observe.
