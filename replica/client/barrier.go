@@ -70,8 +70,8 @@ func (c *Client) Barrier(ctx context.Context) error {
 	return nil
 }
 
-// RecordSlots has the group execute an empty request in the client's highest slot. From feature level
-// 9 on, the replicas then serve so many slots for all clients, whatever their own setting becomes.
+// RecordSlots has the group execute an empty request in the client's highest slot. The replicas then
+// serve so many slots for all clients, whatever their own setting becomes.
 func (c *Client) RecordSlots(ctx context.Context) error {
 	if err := c.learnNumber(ctx); err != nil {
 		return fmt.Errorf("recording the number of slots: %w", err)

@@ -36,8 +36,8 @@ func (c *membership) distant() (set replicas) {
 	return set
 }
 
-// carry sends a large request through a carrier, and reports whether it did. Replicas that do not pass requests on, or
-// to which sending costs nothing, get it directly.
+// carry sends a large request through a carrier, and reports whether it did. Replicas to which sending costs
+// nothing get it directly.
 func (a *call) carry(r *wire.Request) bool {
 	c := a.client
 	if c.cfg.Carries == nil {

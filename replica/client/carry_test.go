@@ -17,7 +17,7 @@ import (
 type uplink struct {
 	g       *group
 	mu      sync.Mutex
-	old     map[wire.ReplicaID]bool // replicas that do not know CARRY
+	local   map[wire.ReplicaID]bool // replicas on the client's machine
 	trips   []time.Duration         // to each replica; nil: the client has no way to ask
 	large   int
 	carries int
@@ -26,7 +26,7 @@ type uplink struct {
 func (u *uplink) connect() *Client {
 	return u.g.connect(func(c *Config) {
 		c.LargeRequest = 10
-		c.Carries = func(p wire.Principal) bool { return !u.old[wire.ReplicaID(p.ID)] }
+		c.Carries = func(p wire.Principal) bool { return !u.local[wire.ReplicaID(p.ID)] }
 		if u.trips != nil {
 			c.RoundTrip = func(p wire.Principal) time.Duration { return u.trips[p.ID] }
 		}
@@ -119,12 +119,12 @@ func TestAnUnreachableReplicaIsNotNear(t *testing.T) {
 // Small requests, reads and groups without two distant replicas do without carriers.
 func TestWhatIsSentDirectly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &uplink{g: newGroup(t, 4), old: map[wire.ReplicaID]bool{}}
+		u := &uplink{g: newGroup(t, 4), local: map[wire.ReplicaID]bool{}}
 		c := u.connect()
 		mustInvoke(t, c, "small", false)
 		mustInvoke(t, c, largeOp, true)
 		for id := range wire.ReplicaID(3) {
-			u.old[id] = true
+			u.local[id] = true
 		}
 		mustInvoke(t, c, largeOp, false)
 		if u.carries != 0 {
@@ -133,10 +133,10 @@ func TestWhatIsSentDirectly(t *testing.T) {
 	})
 }
 
-// During an upgrade, replicas of the earlier release get requests directly, and only the others through a carrier.
-func TestReplicasOfAnEarlierReleaseGetRequestsDirectly(t *testing.T) {
+// Only the others get them through a carrier.
+func TestAReplicaOnTheClientsMachineGetsRequestsDirectly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		u := &uplink{g: newGroup(t, 4), old: map[wire.ReplicaID]bool{1: true}}
+		u := &uplink{g: newGroup(t, 4), local: map[wire.ReplicaID]bool{1: true}}
 		c := u.connect()
 		for range 6 {
 			mustInvoke(t, c, largeOp, false)
@@ -196,7 +196,7 @@ func TestAnOutageDoesNotEndCarrying(t *testing.T) {
 		u := &uplink{g: newGroup(t, 4)}
 		c := u.connect()
 		mustInvoke(t, c, largeOp, false)
-		u.g.change(func() { u.g.lose = func(_ wire.ReplicaID, r *wire.Request) bool { return !r.Full() } })
+		u.g.change(func() { u.g.lose = func(wire.ReplicaID, *wire.Request) bool { return u.g.retries == 0 } })
 		var calls sync.WaitGroup
 		for range 3 { // one for each carrier
 			calls.Go(func() { mustInvoke(t, c, largeOp, false) })
@@ -243,7 +243,7 @@ func TestACarriedRequestIsRepeatedForItsResult(t *testing.T) {
 		u.g.change(func() {
 			for i := range wire.ReplicaID(4) {
 				u.g.lie[i] = func(r *wire.Reply) []*wire.Reply {
-					if u.g.arrivalsOf(r.Number) < 8 {
+					if u.g.retries < 4 {
 						return withoutResult(r)
 					}
 					return []*wire.Reply{r}

@@ -45,6 +45,8 @@ type group struct {
 	history  []string // operations in the order of their execution
 	last     map[wire.Slot]executed
 	requests []arrival
+	retries  int // RETRYs that have arrived
+	held     map[holding]*wire.Request
 	carried  []wire.ReplicaID // the carriers, in order
 	hashed   wire.Result      // the last result
 }
@@ -52,6 +54,12 @@ type group struct {
 type executed struct {
 	number uint64
 	result []byte
+}
+
+// holding names the last request of a slot that a replica has received.
+type holding struct {
+	at   wire.ReplicaID
+	slot wire.Slot
 }
 
 // arrival is a request received by a replica.
@@ -64,6 +72,7 @@ func newGroup(t testing.TB, n int) *group {
 	g := &group{
 		t: t, rng: tier.SharedRand(tier.Seed(t, 1)), n: n, keys: authtest.New(t, n, gateway),
 		lie: map[wire.ReplicaID]func(*wire.Reply) []*wire.Reply{}, mute: map[wire.ReplicaID]bool{}, keeps: map[wire.ReplicaID]bool{}, last: map[wire.Slot]executed{},
+		held:  map[holding]*wire.Request{},
 		lose:  func(wire.ReplicaID, *wire.Request) bool { return false },
 		delay: func() time.Duration { return time.Millisecond },
 		query: func(op []byte, _ wire.ReplicaID) ([]byte, bool) { return append([]byte("read "), op...), true },
@@ -118,6 +127,10 @@ func (g *group) arrive(at wire.ReplicaID, frame []byte) {
 		g.t.Errorf("replica %d refuses a request: %v", at, err)
 		return
 	}
+	if m, ok := v.Message().(*wire.Retry); ok {
+		g.retry(at, m)
+		return
+	}
 	r, direct := v.Message().(*wire.Request)
 	if !direct {
 		r = g.passOn(at, v.Message().(*wire.Carry))
@@ -137,6 +150,7 @@ func (g *group) arrive(at wire.ReplicaID, frame []byte) {
 	if g.mute[at] {
 		return
 	}
+	g.held[holding{at, r.Slot}] = r
 	if r.ReadOnly() {
 		if result, ok := g.query(r.Op, at); ok {
 			g.reply(at, r, result, true)
@@ -144,6 +158,26 @@ func (g *group) arrive(at wire.ReplicaID, frame []byte) {
 		}
 	}
 	g.order(at, r)
+}
+
+// retry acts as if the client had sent its request again and asked for the result. A replica that lacks it asks for it,
+// unless it has executed it.
+func (g *group) retry(at wire.ReplicaID, m *wire.Retry) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.retries++
+	r := g.held[holding{at, m.Slot}]
+	switch {
+	case g.mute[at]:
+	case r != nil && r.Digest() == m.Digest:
+		again := *r
+		again.Flags |= wire.FlagFullReply
+		g.order(at, &again)
+	case m.Number <= g.last[m.Slot].number:
+		g.order(at, wire.NewRequest(m.Client, m.Slot, m.Number, wire.FlagFullReply, at, nil))
+	default:
+		g.deliver(at, wire.Encode(&wire.FetchRequest{Replica: at, Digests: []wire.Digest{m.Digest}}))
+	}
 }
 
 // passOn does a carrier's work, and returns the request.
@@ -310,14 +344,4 @@ func (g *group) lateResults(by func(*wire.Reply) time.Duration) {
 
 func (g *group) random(low, high time.Duration) func() time.Duration {
 	return func() time.Duration { return low + time.Duration(g.rng.Int64N(int64(high-low))) }
-}
-
-// arrivalsOf counts how often replicas got a request. The caller holds the group's lock.
-func (g *group) arrivalsOf(number uint64) (count int) {
-	for _, a := range g.requests {
-		if a.r.Number == number {
-			count++
-		}
-	}
-	return count
 }

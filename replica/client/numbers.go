@@ -110,7 +110,7 @@ func (c *membership) askNumber(ctx context.Context, s *slot) (last uint64, err e
 	}
 }
 
-// lastNumber evaluates the replies so far. ok is false if more are needed. During an upgrade, some replicas do not know the query. Then
+// lastNumber evaluates the replies so far. ok is false if more are needed. Replicas that fetch the state report no number. Then
 // there may be no proof, and the replies of all must do. Fewer could be those of a liar and of a replica that lags.
 func (s *slot) lastNumber(f int) (last uint64, ok bool) {
 	s.mu.Lock()

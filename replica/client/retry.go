@@ -1,25 +1,14 @@
 package client
 
-import (
-	"slices"
-
-	"bfsd/replica/wire"
-)
+import "bfsd/replica/wire"
 
 // A large request is late mostly because some link is full, which another copy would make worse. So
 // the client repeats only its digest, in a RETRY. Replicas that lack it, and at which nothing is
 // arriving, ask for the first copy.
 
-// mayRetry reports whether a RETRY can stand for the call's request at all linked replicas.
-func (a *call) mayRetry() bool {
-	c := a.client
-	old := func(p wire.Principal) bool { return c.cfg.Connected(p) && !c.cfg.Retries(p) }
-	return a.large != nil && c.cfg.Retries != nil && !slices.ContainsFunc(c.replicas, old)
-}
-
-// retry offers the call's request anew, and returns its RETRY; nil if it must be sent whole.
+// retry offers the call's request anew, and returns its RETRY; nil if it is small.
 func (a *call) retry() []byte {
-	if !a.mayRetry() {
+	if a.large == nil {
 		return nil
 	}
 	a.slot.mu.Lock()

@@ -79,7 +79,6 @@ func (u *user) boot() {
 	if p.carrying {
 		cfg.Carries = func(r wire.Principal) bool { return u.carries>>r.ID&1 != 0 }
 	}
-	cfg.Retries = func(wire.Principal) bool { return p.secret>>48%4 > 0 }
 	if u.follower != nil {
 		u.follower.configure(&cfg)
 	}
