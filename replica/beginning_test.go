@@ -16,7 +16,7 @@ func TestALogBeginsWithTheStateOfItsFirstStart(t *testing.T) {
 	o := toys(config.OS, 128)
 	o.Service = func() replica.Service {
 		s := replica.NewToy()
-		s.Ops = []string{configured}
+		s.Append(configured)
 		return s
 	}
 	world.Run(t, o, func(t *testing.T, w *world.World) {
@@ -29,7 +29,7 @@ func TestALogBeginsWithTheStateOfItsFirstStart(t *testing.T) {
 			w.Must(w.Replicas[i].Start())
 			w.AwaitEqual()
 		}
-		if first := w.Replicas[0].Service().(*replica.Toy).Ops[0]; first != "the first cluster.toml" {
+		if first := w.Replicas[0].Service().(*replica.Toy).Ops()[0]; first != "the first cluster.toml" {
 			t.Errorf("the log begins with %q", first)
 		}
 		if result := invoke(t, c, "another", false); result != "3: another" {

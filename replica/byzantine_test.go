@@ -65,8 +65,8 @@ func TestACopyIsRightThoughAReplicaIsFaulty(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if len(s.Ops) != 40 || s.Snapshot().Root() != done.At.Root {
-					t.Errorf("the copy holds %d operations of 40", len(s.Ops))
+				if len(s.Ops()) != 40 || s.Snapshot().Root() != done.At.Root {
+					t.Errorf("the copy holds %d operations of 40", len(s.Ops()))
 				}
 			})
 		})

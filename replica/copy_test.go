@@ -48,8 +48,8 @@ func TestACopyHoldsWhatWasAnsweredBeforeAndIsProven(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(s.Ops) != 4+round || fmt.Sprintf("%d: %s", len(s.Ops), s.Ops[len(s.Ops)-1]) != last {
-				t.Errorf("the copy holds %q, the last answer was %q", s.Ops, last)
+			if len(s.Ops()) != 4+round || fmt.Sprintf("%d: %s", len(s.Ops()), s.Ops()[len(s.Ops())-1]) != last {
+				t.Errorf("the copy holds %q, the last answer was %q", s.Ops(), last)
 			}
 			if s.Snapshot().Root() != done.At.Root {
 				t.Errorf("the copy's root is %v, the certificate's %v", s.Snapshot().Root(), done.At.Root)
@@ -96,8 +96,8 @@ func TestAClientWithoutPermissionGetsNoCopy(t *testing.T) {
 	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
 		invokeMany(t, w.Client("user"), "op", 40)
 		w.AwaitEqual()
-		if s, _, err := copyState(w, w.Identity("user"), "", 2*time.Second); err == nil || len(s.Ops) > 0 {
-			t.Errorf("a gateway's key copied %d operations: %v", len(s.Ops), err)
+		if s, _, err := copyState(w, w.Identity("user"), "", 2*time.Second); err == nil || len(s.Ops()) > 0 {
+			t.Errorf("a gateway's key copied %d operations: %v", len(s.Ops()), err)
 		}
 		if _, _, err := copyState(w, w.Identities[0], "", 2*time.Second); err == nil || !strings.Contains(err.Error(), "must be a client's") {
 			t.Errorf("a replica's key: %v", err)
@@ -116,8 +116,8 @@ func TestNoReplicaMakesUpABackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(s.Ops) == 0 || slices.Contains(s.Ops, "made up") {
-			t.Errorf("the copy holds %q", s.Ops)
+		if len(s.Ops()) == 0 || slices.Contains(s.Ops(), "made up") {
+			t.Errorf("the copy holds %q", s.Ops())
 		}
 	})
 }
@@ -126,7 +126,9 @@ func TestNoReplicaMakesUpABackup(t *testing.T) {
 func makeUpState(w *world.World, i int) {
 	w.T.Helper()
 	keys := w.Keyring(w.Identities[i])
-	state := (&replica.Toy{Ops: []string{"made up"}}).Snapshot()
+	toy := replica.NewToy()
+	toy.Append("made up")
+	state := toy.Snapshot()
 	self := keys.Self()
 	lie := &wire.Checkpoint{Seq: 1 << 20, Root: state.Root(), Replica: wire.ReplicaID(self.ID)}
 	wire.Sign(lie, keys.Sign)
@@ -149,20 +151,32 @@ func makeUpState(w *world.World, i int) {
 	links.Start()
 }
 
+// crampedToy has no space for any state.
+type crampedToy struct {
+	*replica.Toy
+	tries int
+}
+
+var errFull = errors.New("the disk is full")
+
+func (s *crampedToy) CheckSpace(_, _ uint64) error {
+	s.tries++
+	return errFull
+}
+
 // Another attempt would find the disk full again.
 func TestACopyEndsWhenNobodyCanStoreIt(t *testing.T) {
 	world.Run(t, toys(config.Memory, 4), func(t *testing.T, w *world.World) {
-		invokeMany(t, w.Client("user"), "op", 40)
+		invokeMany(t, w.Client("user"), strings.Repeat("large ", 100), 40) // so that f+1 replicas send a node, and tell the size
 		w.AwaitEqual()
 		keys := w.Keyring(w.Identity("backup"))
 		for _, probe := range [][]byte{nil, []byte("?")} {
-			full, tries := errors.New("the disk is full"), 0
+			service := &crampedToy{Toy: replica.NewToy()}
 			_, err := transfer.Copy(t.Context(), transfer.CopyOptions{
-				Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: replica.NewToy(), Log: slog.New(slog.DiscardHandler), Probe: probe,
-				Each: func([]byte, []byte) error { tries++; return full },
+				Cluster: w.Cluster, Keys: keys, Dial: w.Dial, Service: service, Log: slog.New(slog.DiscardHandler), Probe: probe,
 			})
-			if !errors.Is(err, full) || tries != 1 {
-				t.Errorf("after %d attempts with probe %q: %v", tries, probe, err)
+			if !errors.Is(err, errFull) || service.tries != 1 {
+				t.Errorf("after %d attempts with probe %q: %v", service.tries, probe, err)
 			}
 		}
 	})
@@ -195,12 +209,12 @@ type outage struct {
 	over bool
 }
 
-func (o *outage) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
+func (o *outage) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64)) error {
 	if !o.over {
 		o.over = true
 		return transfer.ErrGone
 	}
-	return o.Toy.Restore(root, fetch, kept, each)
+	return o.Toy.Restore(root, fetch, kept)
 }
 
 // No newer checkpoint comes while nobody writes.

@@ -19,7 +19,6 @@ type fullService interface {
 	EpochService
 	MemberService
 	RuledService
-	optional.Placer
 	optional.Routiner
 	optional.Chainer
 	optional.Watchable
@@ -32,8 +31,8 @@ type fullService interface {
 type offers struct {
 	keys, rules, effects, eliding, epochs bool
 
-	cached CachedService                 // nil: no page can leave memory
-	forks  optional.Forker[PagedService] // nil: cached says what an operation needs
+	trees TreeService                   // nil: it cannot have a store
+	forks optional.Forker[PagedService] // nil: operations wait for the disk on the loop
 }
 
 // memberLister is what MemberService adds to KeyedService.
@@ -60,7 +59,6 @@ type parts struct {
 	KeyedService
 	RuledService
 	memberLister
-	optional.Placer
 	optional.Routiner
 	optional.Chainer
 	optional.Watchable
@@ -74,7 +72,7 @@ func (c *completed) offers() offers { return c.own }
 // be a fullService, which would seem to implement what its defaults do.
 func withDefaults(s Service) fullService {
 	c := &completed{Service: s}
-	c.own.cached, _ = s.(CachedService)
+	c.own.trees, _ = s.(TreeService)
 	c.own.forks, _ = s.(optional.Forker[PagedService])
 	d := defaults{s}
 	c.PagedService, _ = part[PagedService](s, d)
@@ -85,7 +83,6 @@ func withDefaults(s Service) fullService {
 	c.KeyedService, c.own.keys = part[KeyedService](s, d)
 	c.RuledService, c.own.rules = part[RuledService](s, d)
 	c.memberLister, _ = part[MemberService](s, d)
-	c.Placer, _ = part[optional.Placer](s, d)
 	c.Routiner, _ = part[optional.Routiner](s, d)
 	c.Chainer, _ = part[optional.Chainer](s, d)
 	c.Watchable, _ = part[optional.Watchable](s, d)
@@ -140,6 +137,5 @@ func (defaults) SupportedRules() uint32                 { return 0 }
 func (defaults) ReadyRules() uint32                     { return 0 }
 func (defaults) AllowRules(_, _ uint32)                 {}
 func (defaults) ChoiceRules([]byte) uint32              { return 0 }
-func (defaults) Place(wire.Digest) []byte               { return nil }
 func (defaults) ChoiceTime([]byte) int64                { return 0 }
 func (defaults) Clock() int64                           { return 0 }

@@ -49,7 +49,7 @@ func (f *fetcher) start(e pbft.FetchState) {
 	f.stop, f.ended = stop, make(chan struct{})
 	ended := f.ended
 	d := transfer.NewFetcher(e.Root, e.Sources, f.worker.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		digests = transfer.WithPlaces(digests, f.disk.layout.place)
+		digests = transfer.WithPlaces(digests, f.disk.place)
 		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
 	})
 	d.Linked = func(id wire.ReplicaID) bool { return f.net.links.Connected(replicaPrincipal(id)) }

@@ -88,9 +88,9 @@ func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, 
 	}
 	var s Snapshot
 	if err == nil && st.store == nil {
-		s, err = loadGenesis(st.loading.Pages(g.Pairs), st.service, at, nil)
+		s, err = loadGenesis(st.loading.Pages(g.Pairs), st.service, at)
 	} else if err == nil {
-		st.chooseLayout()
+		st.layout = newTreeLayout(st)
 		var unwritten bool
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Certificate: encodeProof(proof)}
 		if s, unwritten, err = st.layout.fill(st.loading.Pages(g.Pairs), meta); unwritten {
@@ -119,19 +119,9 @@ func openGenesis(r io.Reader, cluster *config.Cluster, at wire.CheckpointRef) (*
 	return g, proof, err
 }
 
-// loadGenesis loads a service from the rest of the file, and checks the root. each, unless nil, is given the pairs as they come.
-func loadGenesis(pairs Pairs, service Service, at wire.CheckpointRef, each func(key, value []byte) error) (Snapshot, error) {
-	err := service.Load(func(yield func(key, value []byte) error) error {
-		return pairs(func(key, value []byte) error {
-			if each != nil {
-				if err := each(key, value); err != nil {
-					return err
-				}
-			}
-			return yield(key, value)
-		})
-	})
-	if err != nil {
+// loadGenesis loads a service from the rest of the file, and checks the root.
+func loadGenesis(pairs Pairs, service Service, at wire.CheckpointRef) (Snapshot, error) {
+	if err := service.Load(pairs); err != nil {
 		return nil, err
 	}
 	s := service.Snapshot()

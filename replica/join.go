@@ -177,7 +177,7 @@ func (j *newcomer) catchUp(ctx context.Context, remote *transfer.Remote) error {
 		return fmt.Errorf("the replicas have checkpoint %d, and the store has parts of %d", at.Seq, j.oldest)
 	}
 	began := time.Now()
-	d := remote.Fetcher(at.Root, sources, j.worker.cache, j.disk.layout.place)
+	d := remote.Fetcher(at.Root, sources, j.worker.cache, j.disk.place)
 	j.fetches(true)
 	defer j.fetches(false)
 	err = j.worker.transfer(ctx, pbft.FetchState{Seq: at.Seq, Root: at.Root, Proof: proof}, d)

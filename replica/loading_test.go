@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/base/terminal"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
@@ -15,30 +16,42 @@ import (
 	"bfsd/replica/observe"
 )
 
-// slowService blocks at the end of Load.
+// slowService blocks at the end of a load.
 type slowService struct {
 	*replica.Toy
 	loaded, goOn chan struct{}
 }
 
-func (s *slowService) Load(pairs replica.Pairs) error {
-	err := s.Toy.Load(pairs)
+func (s *slowService) Become(t *tree.Snapshot) error {
+	err := s.Toy.Become(t)
 	time.Sleep(time.Millisecond) // in simulated time it would take none
 	close(s.loaded)
 	<-s.goOn
 	return err
 }
 
-// A replica reports its progress while it loads a checkpoint, before it can answer anything else.
+// dropIndex makes a stopped replica read all its pairs at the next start. It returns their bytes.
+func dropIndex(w *world.World, r *world.Replica) (size uint64) {
+	w.T.Helper()
+	node, err := r.Open()
+	w.Must(err)
+	defer node.Close()
+	w.Must(node.Store().DropIndex())
+	w.Must(node.Store().Pages(func(key, value []byte) error {
+		size += uint64(len(key) + len(value))
+		return nil
+	}))
+	return size
+}
+
+// A replica reports its progress while it reads a checkpoint without an index, before it can answer anything else.
 func TestLoadingACheckpointReportsProgress(t *testing.T) {
 	world.Run(t, toys(config.OS, 4), func(t *testing.T, w *world.World) {
 		c := w.Client("user")
 		invokeMany(t, c, "before", 50)
 		w.AwaitEqual()
-		before := w.Replicas[2].Node()
 		w.Must(w.Replicas[2].Stop())
-		stable, _ := before.Driver().States().Newest()
-		state := stable.State.Size()
+		state := dropIndex(w, w.Replicas[2])
 		slow := &slowService{replica.NewToy(), make(chan struct{}), make(chan struct{})}
 		loading := new(observe.Loading)
 		w.Options.Node = func(_ *world.Replica, o *replica.Options) { o.Service, o.Loading = slow, loading }

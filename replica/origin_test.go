@@ -96,7 +96,7 @@ func (m *twice) expectKept(r *world.Replica) {
 		m.w.Must(err)
 		cluster = epochs.Chain().Cluster()
 	}
-	_, _, err = replica.ReadCheckpoint(cluster, s, service)
+	_, _, err = replica.ReadStopped(cluster, s, service, func(wire.CheckpointRef, [][]byte) {})
 	m.w.Must(err)
 	m.w.Must(m.findIn(service.Snapshot()))
 }

@@ -30,6 +30,9 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 		rec.Doubt = st.newDoubt(store.NewNonce())
 		return rec, stable, err
 	}
+	if st.service.offers().trees == nil {
+		return rec, nil, fmt.Errorf("opening a replica: durability %q needs a TreeService", st.cluster.Durability)
+	}
 	so := store.Options{
 		Dir: o.StoreDir, Durability: store.Durability(st.cluster.Durability), Owner: StoreOwner(st.cluster, st.self), FS: o.StoreFS,
 		Epoch: st.cluster.Epoch.Number, LeavesEpoch: leavesEpoch,
@@ -95,9 +98,6 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 	if err != nil {
 		return rec, nil, errors.Join(fmt.Errorf("replica %d: %w", st.self, err), st.store.Close())
 	}
-	if !st.takesRuns() {
-		rec.Runs = nil
-	}
 	c := st.store.Condition()
 	if c.Lost != "" {
 		st.log.Error("the replica may have forgotten what it said; it votes again when the others have a later checkpoint",
@@ -123,14 +123,14 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 			err = st.loadBeginning()
 		}
 		if err == nil {
-			st.chooseLayout()
+			st.layout = newTreeLayout(st)
 			st.layout.resume()
 		}
 	}
 	if err != nil || !ok {
 		return rec, nil, err
 	}
-	st.chooseLayout()
+	st.layout = newTreeLayout(st)
 	rec.Stable = wire.CheckpointRef{Seq: meta.Seq, Root: meta.Root}
 	if rec.Proof, err = st.decodeProof(rec.Stable, meta.Certificate); err != nil {
 		return rec, nil, st.store.Unusable("%w", err)
@@ -148,12 +148,6 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 	}
 	st.loading.Begin(observe.RejoinChecking, 0)
 	s := st.service.Snapshot()
-	if root := s.Root(); root != meta.Root {
-		st.partial = s
-		st.lacks(meta.Seq, fmt.Errorf("their root is %x, the certificate says %x", root[:], meta.Root[:]))
-		rec.Lacking = true
-		return rec, nil, nil
-	}
 	if st.service.Ending() != nil { // the last process may have ended before it synced this checkpoint
 		if err := st.store.SyncCheckpoint(); err != nil {
 			return rec, nil, err

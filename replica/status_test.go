@@ -16,7 +16,7 @@ import (
 // interrupted is a service that runs a function within its next Snapshot, and counts the releases
 // of that snapshot.
 type interrupted struct {
-	replica.Service
+	*replica.Toy
 	during   atomic.Pointer[func()]
 	released atomic.Int32
 }
@@ -24,9 +24,9 @@ type interrupted struct {
 func (s *interrupted) Snapshot() replica.Snapshot {
 	if f := s.during.Swap(nil); f != nil {
 		(*f)()
-		return countedSnapshot{s.Service.Snapshot(), &s.released}
+		return countedSnapshot{s.Toy.Snapshot(), &s.released}
 	}
-	return s.Service.Snapshot()
+	return s.Toy.Snapshot()
 }
 
 type countedSnapshot struct {
@@ -38,7 +38,7 @@ func (s countedSnapshot) Release() { s.released.Add(1) }
 
 func TestACancelledCallReleasesItsSnapshot(t *testing.T) {
 	o := toys(config.Memory, 8)
-	o.Service = func() replica.Service { return &interrupted{Service: replica.NewToy()} }
+	o.Service = func() replica.Service { return &interrupted{Toy: replica.NewToy()} }
 	world.Run(t, o, func(t *testing.T, w *world.World) {
 		awaitVoting(w, 0)
 		n := w.Replicas[0].Node()
@@ -62,7 +62,7 @@ func TestACancelledCallReleasesItsSnapshot(t *testing.T) {
 
 func TestStatusTellsOfALoopThatHangs(t *testing.T) {
 	o := toys(config.Disk, 8)
-	o.Service = func() replica.Service { return &interrupted{Service: replica.NewToy()} }
+	o.Service = func() replica.Service { return &interrupted{Toy: replica.NewToy()} }
 	world.Run(t, o, func(t *testing.T, w *world.World) {
 		awaitVoting(w, 0)
 		r, thawed := w.Replicas[0], make(chan struct{})

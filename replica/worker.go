@@ -21,13 +21,12 @@ type worker struct {
 	*incarnation
 	disk   *storage
 	states *transfer.States[Snapshot]
-	cache  *transfer.Cache // nodes that interrupted transfers have left
+	cache  *transfer.Cache // nodes that interrupted transfers have left; nil: the store has them
 	jobs   *eventloop.Queue
 
-	writing   lock     // guards writes to the store except the log, and the three fields below
-	persisted Snapshot // the state stored as pages; nil: none
-	at        wire.Seq // its sequence number
-	tidies    bool     // a job will go on freeing blocks
+	writing lock     // guards writes to the store except the log, and the two fields below
+	at      wire.Seq // of the newest stable state
+	tidies  bool     // a job will go on freeing blocks
 }
 
 // lock is a mutex for long work. Unlike with a sync.Mutex, simulated time passes while a goroutine waits for it (package
@@ -48,11 +47,12 @@ func (l lock) lockUntil(ctx context.Context) error {
 }
 
 func newWorker(disk *storage, states *transfer.States[Snapshot]) *worker {
-	w := &worker{incarnation: disk.incarnation, disk: disk, states: states, cache: disk.layout.transferCache(), writing: make(lock, 1)}
+	w := &worker{incarnation: disk.incarnation, disk: disk, states: states, writing: make(lock, 1)}
 	if stable, ok := states.Newest(); ok {
-		w.persisted, w.at = stable.State, stable.At.Seq
-	} else {
-		w.persisted = disk.partial
+		w.at = stable.At.Seq
+	}
+	if disk.store == nil {
+		w.cache = new(transfer.Cache)
 	}
 	w.jobs = eventloop.NewQueue(disk.stopAtLostPage)
 	return w
@@ -96,16 +96,16 @@ func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetch
 	if err := w.writing.lockUntil(ctx); err != nil {
 		return nil, false, err
 	}
-	if w.disk.layout.streams(w, e.Seq) {
+	if w.disk.store != nil && e.Seq > w.at {
 		defer w.writing.Unlock()
 		if s, err = w.disk.layout.fetch(ctx, w, store.Meta{Seq: e.Seq, Root: e.Root, Certificate: encodeProof(e.Proof)}, d); err == nil {
-			w.persisted, w.at = s, e.Seq
+			w.at = e.Seq
 		}
 		return s, err == nil, err
 	}
 	w.writing.Unlock()
 	err = d.Restore(ctx, func(fetch transfer.Fetch, kept func(bytes uint64)) error {
-		return w.service.Restore(e.Root, fetch, kept, nil)
+		return w.service.Restore(e.Root, fetch, kept)
 	})
 	if err != nil {
 		return nil, false, err
@@ -125,8 +125,8 @@ func (w *worker) adopt(c pinnedState, written, last bool) {
 	}
 	if w.disk.store != nil && !written {
 		meta := store.Meta{Seq: at.Seq, Root: at.Root, Size: s.Size(), Certificate: encodeProof(c.Proof)}
-		since, began := w.persisted, time.Now()
-		if err := w.disk.layout.checkpoint(meta, s, since); err != nil {
+		began := time.Now()
+		if err := w.disk.layout.checkpoint(meta, s); err != nil {
 			w.storeFailed(err)
 			return
 		}
@@ -138,11 +138,13 @@ func (w *worker) adopt(c pinnedState, written, last bool) {
 			return
 		}
 	}
-	w.persisted, w.at = s, at.Seq
+	w.at = at.Seq
 	for _, dropped := range w.states.Pin(c, time.Now()) {
 		dropped.Release()
 	}
-	w.disk.layout.stored(w, s)
+	if w.disk.store != nil {
+		w.disk.layout.stored(w, s)
+	}
 	w.cache.Clear()
 }
 

@@ -28,7 +28,7 @@ type disk struct {
 	view  wire.View   // the highest view of durable view records, even if those are lost: the store's second place
 }
 
-func newDisk(doubt *pbft.Doubt) disk { return disk{cache: transfer.NewCache(nil, ""), doubt: doubt} }
+func newDisk(doubt *pbft.Doubt) disk { return disk{cache: new(transfer.Cache), doubt: doubt} }
 
 type logRecord struct {
 	n    uint64 // its position, from 1

@@ -91,10 +91,13 @@ func (s *kvService) Rollback(to replica.Snapshot) {
 }
 
 // Restore implements replica.Service.
-func (s *kvService) Restore(root wire.Digest, fetch transfer.Fetch, kept func(uint64), each func(key, value []byte) error) error {
+func (s *kvService) Restore(root wire.Digest, fetch transfer.Fetch, kept func(uint64)) error {
 	defer s.reload()
-	return s.tree.Restore(root, checked(fetch), kept, tree.Encoding(each))
+	return s.tree.Restore(root, checked(fetch), kept)
 }
+
+// Place implements replica.Service.
+func (s *kvService) Place(d wire.Digest) []byte { return s.tree.Place(d) }
 
 // checked checks the nodes again, to catch a transfer that lets a forged one pass.
 func checked(fetch transfer.Fetch) func(more []tree.Digest) ([]tree.Node, error) {
@@ -115,8 +118,10 @@ type kvSnapshot struct{ tree *tree.Snapshot }
 // Root implements replica.Snapshot.
 func (k kvSnapshot) Root() wire.Digest { return k.tree.Root() }
 
-// Node implements replica.Snapshot.
-func (k kvSnapshot) Node(d wire.Digest) ([]byte, bool) { return k.tree.Node(d) }
+// NodesAt implements replica.Snapshot.
+func (k kvSnapshot) NodesAt(digests []wire.Digest, keys [][]byte, room []byte) [][]byte {
+	return k.tree.NodesAt(tree.Placing(digests, keys), room)
+}
 
 // Size implements replica.Snapshot.
 func (k kvSnapshot) Size() uint64 { return k.tree.Reader().Size() }

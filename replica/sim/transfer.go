@@ -33,13 +33,12 @@ const fetchRetry = 25 * time.Millisecond
 func (n *node) Fetch(e pbft.FetchState) {
 	n.keepRuns()
 	n.stopTransfer()
-	t := &restoring{e: e}
+	t, service := &restoring{e: e}, n.service
 	t.Fetcher = transfer.NewFetcher(e.Root, e.Sources, n.disk.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		n.Send(replicaPrincipal(to), &wire.Fetch{Replica: n.id, Root: e.Root, Digests: digests})
+		n.Send(replicaPrincipal(to), &wire.Fetch{Replica: n.id, Root: e.Root, Digests: transfer.WithPlaces(digests, service.Place)})
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	t.cancel = cancel
-	service := n.service
 	t.next, t.stop = iter.Pull(func(yield func(struct{}) bool) {
 		t.Simulate(fetchRetry, n.clock, func(atMost time.Duration) {
 			t.waits++
@@ -54,7 +53,7 @@ func (n *node) Fetch(e pbft.FetchState) {
 			}
 		})
 		t.err = t.Restore(ctx, func(fetch transfer.Fetch, kept func(uint64)) error {
-			return service.Restore(e.Root, fetch, kept, nil)
+			return service.Restore(e.Root, fetch, kept)
 		})
 	})
 	n.transfer = t

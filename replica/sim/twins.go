@@ -25,7 +25,7 @@ func (w *world) double(n *node) {
 	n.twin = newNode(w, n.id, n.rng.Uint64())
 	n.twin.traitor.rng = stream(w.plan.secret, streamNodes/2+uint64(n.id)+streamNodes)
 	n.twin.disk = n.disk
-	n.twin.disk.log, n.twin.disk.cache = slices.Clone(n.disk.log), transfer.NewCache(nil, "")
+	n.twin.disk.log, n.twin.disk.cache = slices.Clone(n.disk.log), new(transfer.Cache)
 	secret := w.plan.siege.rng.Uint64()
 	for i, one := range []*node{n, n.twin} {
 		one.traitor.member = &copied{t: one.traitor, side: 1 << i, secret: secret, finely: secret%2 == 0}

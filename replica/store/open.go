@@ -137,6 +137,7 @@ func (s *Store) open(o Options) error {
 		if err := s.fs.RemoveAll(s.spillDir()); err != nil {
 			return fmt.Errorf("removing a checkpoint that was not finished: %w", err)
 		}
+		_ = s.fs.Remove(s.fs.PathJoin(s.dir, cacheName)) // it is rarely there, and only takes space
 	}
 	if s.kept[prefixIdentity] == nil {
 		return s.adopt(o, found, meta.Seq, checkpointed)

@@ -350,12 +350,8 @@ func (s *Store) RecordsAndRuns() ([][]byte, [][]wire.Run, error) {
 	return out, runs, nil
 }
 
+// cacheName is a file in which earlier releases have kept the nodes of a state transfer. Open removes it.
 const cacheName = "state-transfer"
-
-// TransferCache returns the path of the file in which a state transfer keeps what it has received, and the disk that has it.
-func (s *Store) TransferCache() (disk vfs.FS, path string) {
-	return s.fs, s.fs.PathJoin(s.dir, cacheName)
-}
 
 // Close closes the store. Uncommitted records are lost.
 func (s *Store) Close() error {

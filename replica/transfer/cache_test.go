@@ -2,13 +2,8 @@ package transfer
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"bfsd/internal/test/tier"
 	"bfsd/replica/wire"
 )
 
@@ -42,112 +37,34 @@ func attempt(t *testing.T, c *Cache, p pages, root byte, limit int) (fetched int
 }
 
 func TestAnInterruptedTransferGoesOn(t *testing.T) {
-	tier.Slow(t)
-	const all, before = 2000, 1800
-	old := newPages(all)
-	newer := newPages(all + 100) // a later state has the same pages and some more
-	for _, tc := range []struct {
-		name  string
-		then  func(path string, c *Cache) *Cache
-		state pages
-		most  int // nodes that may be fetched
-	}{
-		{"the same state", func(_ string, c *Cache) *Cache { return c }, old, all - before},
-		{"a newer state", func(_ string, c *Cache) *Cache { return c }, newer, all + 100 - before},
-		{"after a restart", func(path string, c *Cache) *Cache { c.Close(); return NewCache(vfs.Default, path) }, old, all - before},
-		{"killed during a write", func(path string, _ *Cache) *Cache {
-			info, err := os.Stat(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := os.Truncate(path, info.Size()-5); err != nil {
-				t.Fatal(err)
-			}
-			return NewCache(vfs.Default, path)
-		}, old, all - before + 1},
-		{"with a damaged node", func(path string, _ *Cache) *Cache {
-			f, err := os.OpenFile(path, os.O_RDWR, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer f.Close()
-			if _, err := f.WriteAt([]byte("damage"), 100*(4096+int64(recordHead))+1000); err != nil {
-				t.Fatal(err)
-			}
-			return NewCache(vfs.Default, path)
-		}, old, all - before + 1},
-		{"with a damaged length", func(path string, _ *Cache) *Cache {
-			f, err := os.OpenFile(path, os.O_RDWR, 0)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer f.Close()
-			if _, err := f.WriteAt([]byte{0xff}, 1000*(4096+int64(recordHead))+int64(recordHead)-4); err != nil {
-				t.Fatal(err)
-			}
-			return NewCache(vfs.Default, path)
-		}, old, all - 1000},
-	} {
-		t.Run(tc.name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "cache")
-			c := NewCache(vfs.Default, path)
-			first := attempt(t, c, old, 1, before)
+	const all, before = 1000, 800
+	for name, later := range map[string]int{"the same state": 0, "a newer state": 100} {
+		t.Run(name, func(t *testing.T) {
+			c := new(Cache)
+			first := attempt(t, c, newPages(all), 1, before)
 			if first > before+chunkMax {
 				t.Fatalf("the first attempt fetched %d nodes", first)
 			}
-			c = tc.then(path, c)
-			if got := attempt(t, c, tc.state, 2, 2*all); got > tc.most {
-				t.Errorf("after %d of %d nodes it fetched %d more, want at most %d", first, len(tc.state.digests), got, tc.most)
+			state := newPages(all + later) // a later state has the same pages and some more
+			if got := attempt(t, c, state, 2, 2*all); got != all+later-first {
+				t.Errorf("after %d of %d nodes it fetched %d more", first, all+later, got)
 			}
 			c.Clear()
-			if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
-				t.Errorf("when it is not needed any more, the file is still there: %v", err)
+			if got := attempt(t, c, state, 3, 2*all); got != all+later {
+				t.Errorf("with an empty cache it fetched %d of %d nodes", got, all+later)
 			}
 		})
 	}
 }
 
-// A replica with durability memory keeps the nodes in memory.
-func TestACacheInMemory(t *testing.T) {
-	c, p := NewCache(nil, ""), newPages(1000)
-	attempt(t, c, p, 1, 500)
-	if got := attempt(t, c, p, 2, 2000); got > 500 {
-		t.Errorf("after 500 of 1000 nodes it fetched %d more", got)
-	}
-}
-
-// smallDisk has 8 MiB left.
-type smallDisk struct{ vfs.FS }
-
-func (smallDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return vfs.DiskUsage{AvailBytes: 8 << 20}, nil
-}
-
-// The cache leaves the disk to the store, and does not grow with every new state.
 func TestACacheIsBounded(t *testing.T) {
-	tier.Slow(t)
-	path := filepath.Join(t.TempDir(), "cache")
-	size := func() int64 {
-		info, err := os.Stat(path)
-		if err != nil {
-			return 0
-		}
-		return info.Size()
+	c, encoding := new(Cache), make([]byte, wire.MaxNode)
+	var digests []wire.Digest
+	for i := range byte(cacheMost/wire.MaxNode + 3) {
+		digests = append(digests, wire.Digest{i})
+		c.add([]Node{{wire.Digest{i}, encoding}})
 	}
-	p := newPages(1000)
-	full := NewCache(smallDisk{vfs.Default}, path)
-	attempt(t, full, p, 1, 2000)
-	if size() > 0 {
-		t.Errorf("on a disk that is nearly full it takes %d bytes", size())
-	}
-	c := NewCache(vfs.Default, path)
-	c.begin(t.Context())
-	for i := range 20_000 {
-		n := make([]byte, 4096)
-		n[0], n[1] = byte(i), byte(i>>8)
-		c.add([]Node{{wire.ResultDigest(n), n}}, 4<<20)
-	}
-	if size() < 8<<20 || size() > 8<<20+cacheLook {
-		t.Errorf("with 80 MB of nodes of states of 4 MiB it takes %d bytes", size())
+	if have, lack := c.split(digests); len(have) != cacheMost/wire.MaxNode || len(lack) != 3 {
+		t.Errorf("it has kept %d nodes of 1 MiB, and left %d", len(have), len(lack))
 	}
 }

@@ -4,8 +4,8 @@
 //
 // Download chooses the source of each node; it has neither goroutines nor a clock, and the
 // simulator runs it, too. Fetcher runs it in a process, and Cache keeps the nodes of interrupted
-// transfers. States holds the states that peers can fetch, and Giver limits how fast they do. Copy
-// fetches the state of a running group for a backup.
+// transfers if there is no store. States holds the states that peers can fetch, and Giver limits how
+// fast they do. Copy fetches the state of a running group for a backup.
 //
 // The package knows neither the protocol core nor the meaning of a node. Start reading at Download.
 //
@@ -17,8 +17,7 @@
 // it compares digests, as it does anyway. The price is that a replica which crashes after the first
 // step has no checkpoint, like one with a damaged disk; it keeps its votes. The old state stays as
 // a kept version until the disk runs short. A request names the place of each node
-// (replica/wire/place.go), so sources need no table of digests, except for peers of release 0.3 and
-// earlier.
+// (replica/wire/place.go), so sources need no table of digests.
 //
 // A transfer passes through, like a large read. Sources read rows of pages past their caches
 // (internal/core/tree/give.go), both sides hash several pages at a time, and the fetcher writes one step

@@ -14,7 +14,7 @@ import (
 // downloadOf begins a download from three sources; ask answers its FETCHes.
 func downloadOf(ask func(to wire.ReplicaID, digests []wire.Digest) *wire.Data) *Fetcher {
 	var f *Fetcher
-	f = NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, NewCache(nil, ""), func(to wire.ReplicaID, digests []wire.Digest) {
+	f = NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, new(Cache), func(to wire.ReplicaID, digests []wire.Digest) {
 		if answer := ask(to, digests); answer != nil {
 			answer.Replica, answer.Root = to, f.root
 			f.Deliver(answer)
@@ -206,7 +206,7 @@ func TestALongDownloadKeepsItsSources(t *testing.T) {
 				}
 			}()
 		}
-		d = NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, NewCache(nil, ""), func(to wire.ReplicaID, _ []wire.Digest) {
+		d = NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, new(Cache), func(to wire.ReplicaID, _ []wire.Digest) {
 			m := dataOf(node)
 			m.Replica, m.Root = to, wire.Digest{1}
 			asked[to] <- m
@@ -294,7 +294,7 @@ func TestADownloadDropsASourceOfUnsolicitedNodes(t *testing.T) {
 
 // A copy ends if the state seems too large for its disk, so one liar must not decide the size.
 func TestOneSourceCannotInflateTheCredibleSize(t *testing.T) {
-	f := NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2, 3}, NoCache(), func(wire.ReplicaID, []wire.Digest) {})
+	f := NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2, 3}, nil, func(wire.ReplicaID, []wire.Digest) {})
 	for i, step := range []struct{ claim, want uint64 }{{1 << 60, 0}, {1000, 1000}, {1000, 1000}} {
 		f.Receive(&wire.Data{Replica: wire.ReplicaID(i), Root: f.root, Size: step.claim}, time.Now())
 		if got := f.sizeLeast.Load(); got != step.want {

@@ -13,7 +13,7 @@ import (
 // any order. So the service can process some nodes while others are in flight.
 type Fetch func(more []wire.Digest) ([]Node, error)
 
-// Fetcher runs a Download with the process's links, clock and disk.
+// Fetcher runs a Download with the process's links and clock.
 type Fetcher struct {
 	*Download
 
@@ -24,8 +24,6 @@ type Fetcher struct {
 	held    *buffer.Buffer                                 // of the answer that was taken last
 	request func(to wire.ReplicaID, digests []wire.Digest) // sends a FETCH
 	cache   *Cache
-	stored  []wire.Digest // wanted, and in the cache
-	buf     []byte        // the nodes from the cache
 
 	mu      sync.Mutex
 	waiting map[wire.ReplicaID]*waiting // what is in answers, by source
@@ -45,7 +43,7 @@ type waiting struct{ answers, bytes int }
 // this download, and perhaps to the one before.
 const waitingMax = unsolicitedMax
 
-// NewFetcher begins to fetch the state with a root. Only one Fetcher at a time may use a cache.
+// NewFetcher begins to fetch the state with a root. cache may be nil.
 func NewFetcher(root wire.Digest, from []wire.ReplicaID, cache *Cache, request func(to wire.ReplicaID, digests []wire.Digest)) *Fetcher {
 	f := &Fetcher{
 		Download: NewDownload(root, from, Retry), now: time.Now, answers: make(chan lent, waitingMax*len(from)),
@@ -65,8 +63,6 @@ func (f *Fetcher) Simulate(retry time.Duration, now func() time.Time, pause func
 
 // Restore runs a service's Restore, with the nodes that the Fetcher gets, until ctx ends.
 func (f *Fetcher) Restore(ctx context.Context, restore func(fetch Fetch, kept func(bytes uint64)) error) error {
-	f.cache.begin(ctx)
-	defer f.cache.finish()
 	return restore(func(more []wire.Digest) ([]Node, error) { return f.fetch(ctx, more) }, func(bytes uint64) { f.Kept.Add(bytes) })
 }
 
@@ -116,16 +112,16 @@ func origin(m wire.Message) (from wire.ReplicaID, size int) {
 }
 
 func (f *Fetcher) fetch(ctx context.Context, more []wire.Digest) ([]Node, error) {
-	var lack []wire.Digest
-	f.stored, lack = f.cache.split(more, f.stored)
+	cached, lack := f.cache.split(more)
 	f.Want(lack)
-	for f.Wants() || len(f.stored) > 0 {
-		stored := f.fromCache()
-		err := f.Ask(f.now(), f.request)
-		if len(stored) > 0 {
-			return stored, ctx.Err()
-		}
-		if err != nil {
+	for _, n := range cached {
+		f.Kept.Add(uint64(len(n.Encoding)))
+	}
+	if len(cached) > 0 {
+		return cached, ctx.Err()
+	}
+	for f.Wants() {
+		if err := f.Ask(f.now(), f.request); err != nil {
 			return nil, err
 		}
 		m, err := f.next(ctx)
@@ -133,27 +129,11 @@ func (f *Fetcher) fetch(ctx context.Context, more []wire.Digest) ([]Node, error)
 			return nil, err
 		}
 		if nodes := f.Receive(m, f.now()); len(nodes) > 0 {
-			f.cache.add(nodes, f.Size.Load())
+			f.cache.add(nodes)
 			return nodes, nil
 		}
 	}
 	return nil, nil
-}
-
-// fromCache returns some of the nodes that the cache has.
-func (f *Fetcher) fromCache() (nodes []Node) {
-	f.buf = f.buf[:0]
-	for len(f.stored) > 0 && len(nodes) < chunkMax && len(f.buf) < wire.MaxNode {
-		d, start := f.stored[0], len(f.buf)
-		f.stored = f.stored[1:]
-		if f.buf = f.cache.take(d, f.buf); len(f.buf) == start { // damaged
-			f.Want([]wire.Digest{d})
-			continue
-		}
-		f.Kept.Add(uint64(len(f.buf) - start))
-		nodes = append(nodes, Node{d, f.buf[start:]})
-	}
-	return nodes
 }
 
 // next returns the next answer; nil after a timeout.

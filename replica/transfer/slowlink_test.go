@@ -64,7 +64,7 @@ func TestADownloadOverASlowLink(t *testing.T) {
 				var arrived atomic.Int64
 				most := 0 // nodes on their way
 				defer close(link)
-				f := NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, NewCache(nil, ""), func(to wire.ReplicaID, digests []wire.Digest) {
+				f := NewFetcher(wire.Digest{1}, []wire.ReplicaID{0, 1, 2}, new(Cache), func(to wire.ReplicaID, digests []wire.Digest) {
 					sent += len(digests)
 					most = max(most, sent-int(arrived.Load()))
 					link <- p.answer(to, wire.Digest{1}, digests)

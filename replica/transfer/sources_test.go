@@ -25,7 +25,7 @@ func (d *sourced) run(t *testing.T) (time.Duration, error) {
 	t.Helper()
 	ids, began := []wire.ReplicaID{0, 1, 2}, time.Now()
 	last := make([]time.Duration, len(ids)) // by source: when its last answer arrives
-	d.f = NewFetcher(wire.Digest{1}, ids, NewCache(nil, ""), func(to wire.ReplicaID, digests []wire.Digest) {
+	d.f = NewFetcher(wire.Digest{1}, ids, new(Cache), func(to wire.ReplicaID, digests []wire.Digest) {
 		takes := d.delay(to, time.Since(began))
 		if takes == lost {
 			return

@@ -10,8 +10,9 @@ import (
 
 // Snapshot is the part of a replica.Snapshot that peers fetch.
 type Snapshot interface {
-	// Node returns the encoding of the tree node with a SHA-256 digest; false if there is none.
-	Node(d wire.Digest) ([]byte, bool)
+	// NodesAt returns the encodings of those tree nodes that it has, in room as far as they fit. Each is named by its
+	// SHA-256 digest, and by a key on the way to it.
+	NodesAt(digests []wire.Digest, keys [][]byte, room []byte) [][]byte
 	// Size is the approximate size of all nodes in bytes.
 	Size() uint64
 }
@@ -233,8 +234,9 @@ func (s *States[S]) AnswerIn(room []byte, self wire.ReplicaID, by wire.Principal
 		stable, _ := s.Newest()
 		return &wire.MetaData{Replica: self, Root: root, Stable: stable.At}
 	}
+	digests, keys := cutPlaces(digests)
 	// If the state is released meanwhile, the answer has no nodes, and the peer drops this source.
-	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: nodesOf(state, digests, room)}
+	return &wire.Data{Replica: self, Root: root, Size: state.Size(), Nodes: state.NodesAt(digests, keys, room)}
 }
 
 // Hold keeps the checkpoint with a root Pinned until done, or else the newest one, on which all later states rest. Otherwise a slow reader would miss

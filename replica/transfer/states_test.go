@@ -12,8 +12,8 @@ import (
 // namedState is a state without nodes.
 type namedState struct{ seq wire.Seq }
 
-func (*namedState) Node(wire.Digest) ([]byte, bool) { return nil, false }
-func (*namedState) Size() uint64                    { return 0 }
+func (*namedState) NodesAt([]wire.Digest, [][]byte, []byte) [][]byte { return nil }
+func (*namedState) Size() uint64                                     { return 0 }
 
 // kept is a States under test, with checkpoints that have a state each.
 type kept struct {

@@ -2,8 +2,8 @@ package wire
 
 import "bytes"
 
-// A digest in a FETCH or CLIENT-FETCH may come after a place: a key on the way from the root to its node. The source then needs no table of all digests
-// of its state. A place has the form of a digest, so a source that knows no places finds no such node, and skips it.
+// A digest in a FETCH or CLIENT-FETCH comes after a place: a key on the way from the root to its node. So the source needs no table of all
+// digests of its state. A place has the form of a digest. The root needs none.
 const placeMark = "bfsd: node place"
 
 // PlaceLen is the length of the key in a place.

@@ -8,7 +8,6 @@ import (
 	"bfsd/fsstate"
 	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
-	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -53,17 +52,6 @@ func (d *onDisk) Load(pairs replica.Pairs) error {
 			d.put(key, value)
 			return yield(key, value)
 		})
-	})
-}
-
-// Restore implements replica.Service.
-func (d *onDisk) Restore(root wire.Digest, fetch transfer.Fetch, kept func(bytes uint64), each func(key, value []byte) error) error {
-	return d.Service.Restore(root, fetch, kept, func(key, value []byte) error {
-		d.put(key, value)
-		if each == nil {
-			return nil
-		}
-		return each(key, value)
 	})
 }
 

@@ -46,11 +46,11 @@ func (s *site) restored() *Mirror {
 	state := s.source.Snapshot()
 	kit.Must(s.t, m.Restore(state.Root(), func(more []wire.Digest) (nodes []transfer.Node, _ error) {
 		for _, d := range more {
-			encoding, _ := state.NodeAt(d, tree.ParseKey(m.Place(d)))
+			encoding := state.NodesAt([]tree.Placed{{Digest: d, Key: tree.ParseKey(m.Place(d))}}, nil)[0]
 			nodes = append(nodes, transfer.Node{Digest: d, Encoding: encoding})
 		}
 		return nodes, nil
-	}, func(uint64) {}, nil))
+	}, func(uint64) {}))
 	return m
 }
 

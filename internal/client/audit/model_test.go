@@ -10,6 +10,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
+	"bfsd/internal/core/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
@@ -99,11 +100,11 @@ func (m *model) transfer() {
 	m.fs = newFS(false)
 	kit.Must(m, m.fs.Restore(from.Root(), func(digests [][32]byte) (nodes []fsstate.Node, _ error) {
 		for _, d := range digests {
-			encoding, _ := from.Node(d)
+			encoding := from.Tree().NodesAt([]tree.Placed{{Digest: d, Key: tree.ParseKey(m.fs.Place(d))}}, nil)[0]
 			nodes = append(nodes, fsstate.Node{Digest: d, Encoding: encoding})
 		}
 		return nodes, nil
-	}, func(uint64) {}, nil))
+	}, func(uint64) {}))
 }
 
 // fits reports whether a printed path is a true one, as far as it claims to know.

@@ -2,14 +2,19 @@ package tree
 
 // Services name keys by their encodings, and have their own types for digests and nodes.
 
-// Encoding adapts a function that takes encoded keys, which are valid during the call. It returns
-// nil for nil.
+// Encoding adapts a function that takes encoded keys, which are valid during the call.
 func Encoding(emit func(key, value []byte) error) func(Key, []byte) error {
-	if emit == nil {
-		return nil
-	}
 	var key [KeyLen]byte
 	return func(k Key, value []byte) error { return emit(k.Append(key[:0]), value) }
+}
+
+// Placing adapts the digests and encoded keys of some nodes for Snapshot.NodesAt.
+func Placing[D ~Digest](digests []D, keys [][]byte) []Placed {
+	asked := make([]Placed, len(digests))
+	for i, d := range digests {
+		asked[i] = Placed{Digest(d), ParseKey(keys[i])}
+	}
+	return asked
 }
 
 type nodeOf[D any] = struct {

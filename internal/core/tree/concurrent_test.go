@@ -40,7 +40,7 @@ func TestSnapshotsAreReadDuringChanges(t *testing.T) {
 				defer inUse.Done()
 				root := s.Root()
 				roots <- root
-				if _, ok := s.Node(root); !ok {
+				if nodeAt(s, root, Key{}.Append(nil)) == nil {
 					t.Error("a snapshot does not have its own root")
 				}
 			})
@@ -93,8 +93,8 @@ func TestDistrustFindsAFlippedBit(t *testing.T) {
 		t.Fatal("the root does not show the flipped bit")
 	}
 	tr.root.leaf(Key{Hi: 5, Lo: 77}).key.Hi ^= 2 // and one of its key
-	var fetched []Digest
-	if err := restoreFrom(tr, root, nodesOf(good, &fetched)); err != nil {
+	var fetched []Placed
+	if err := restoreFrom(tr, root, nodesOf(tr, good, &fetched)); err != nil {
 		t.Fatal(err)
 	}
 	if page, _ = tr.Get(Key{Hi: 5, Lo: 77}); page[99] != 0 || tr.Root() != root {

@@ -48,14 +48,15 @@ func (t *Tree) Converge(root Digest, fetch func(more []Digest) ([]Node, error), 
 	return nil
 }
 
-// Place returns a key on the way to a node that Converge or Restore has requested and not received, for Snapshot.NodeAt. It is for their fetch.
-func (t *Tree) Place(d Digest) (Key, bool) { return placeOf(t.asked[d]) }
+// Place returns an encoded key on the way to a node that Converge or Restore has requested and not received, for Snapshot.NodesAt. It is for their fetch.
+func (t *Tree) Place(d Digest) []byte { return t.asked[d].place() }
 
-func placeOf(w *wanted) (Key, bool) {
-	if w != nil {
-		return w.prefix, true
+// place returns the encoding of the node's lowest key; nil for nil.
+func (w *wanted) place() []byte {
+	if w == nil {
+		return nil
 	}
-	return Key{}, false
+	return w.prefix.Append(nil)
 }
 
 // Shed removes old content that Converge has not reached yet, until the tree has a size or there is no more. A mixture can be twice as large as
@@ -103,7 +104,6 @@ func (n *node) apart() *node {
 type wanted struct {
 	slot
 	digest Digest
-	came   bool
 }
 
 // lowestFirst is a heap of missing nodes. Lower keys come first, so the beginning of the content is complete early, and few nodes
@@ -129,7 +129,6 @@ func (l *lowestFirst) Pop() any {
 // descent requests the nodes that a receiver lacks, from the root downwards.
 type descent struct {
 	todo lowestFirst
-	sent []*wanted // the values of asked
 }
 
 // receiver is a Tree or a Log that gets another state. Its take adds a node's children to todo.
@@ -157,7 +156,7 @@ func (c *descent) run(root Digest, asked map[Digest]*wanted, to receiver, fetch 
 			if asked[w.digest] != nil {
 				return errShape
 			}
-			asked[w.digest], more, c.sent = w, append(more, w.digest), append(c.sent, w)
+			asked[w.digest], more = w, append(more, w.digest)
 		}
 		if len(asked) == 0 {
 			return nil
@@ -176,13 +175,11 @@ func (c *descent) run(root Digest, asked map[Digest]*wanted, to receiver, fetch 
 				return fmt.Errorf("node %x: %w", n.Digest[:4], errUnasked)
 			}
 			delete(asked, n.Digest)
-			w.came = true
 			if err := to.take(w.slot, n); err != nil {
 				return fmt.Errorf("node %x: %w", n.Digest[:4], err)
 			}
 			bytes += nodeSize + len(n.Encoding)
 		}
-		c.sent = slices.DeleteFunc(c.sent, func(w *wanted) bool { return w.came })
 		if err := changed(bytes); err != nil {
 			return err
 		}

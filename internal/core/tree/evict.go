@@ -89,7 +89,6 @@ func (c *PageCache) thin(newest *node) {
 			r.retire(newest)
 		}
 		if room := c.room(); r.len() > room {
-			c.sent.Store(true)
 			c.dropLeaves(r.shrink(room - room/8))
 		}
 		c.mu.Lock()
@@ -106,7 +105,6 @@ func (c *PageCache) DropStreams() {
 	c.resident.streamed = nil
 	c.mu.Unlock()
 	if r.len() > 0 {
-		c.sent.Store(true)
 		c.dropLeaves(r.shrink(0))
 		c.admit(r.streamed)
 	}

@@ -34,7 +34,7 @@ func TestReplacedPagesLeaveMemory(t *testing.T) {
 				}
 			}
 			reads := stored.reads
-			if !equal(contents(first.Reader()), then) || stored.reads != reads || !tr.Reader().AllPages() {
+			if !equal(contents(first.Reader()), then) || stored.reads != reads {
 				t.Error("pages of a state that is in use have left memory, although there is room")
 			}
 			first.Release()
@@ -99,7 +99,8 @@ func BenchmarkCollection(b *testing.B) {
 	tr, page := New(), make([]byte, ValueMax)
 	tr.CachePages(NewPageCache(nil, Key{}.last(0), perCheckpoint*ValueMax))
 	for i := range uint64(pages) {
-		if tr.PutPage(Key{Hi: 7, Lo: i}, page, Digest{1}); (i+1)%perCheckpoint == 0 {
+		tr.putPage(Key{Hi: 7, Lo: i}, page, Digest{1})
+		if (i+1)%perCheckpoint == 0 {
 			tr.Snapshot().Stored()
 		}
 	}

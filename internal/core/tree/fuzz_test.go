@@ -14,9 +14,9 @@ func FuzzRestore(f *testing.F) {
 		tr.Put(Key{Hi: 1, Lo: i}, make([]byte, 40*i))
 		if i == 3 || i == 20 || i == 99 {
 			s := tr.Snapshot()
-			b, _ := s.Node(s.Root())
-			leaf, _ := s.Node(s.root.Load().parts()[0].digest)
-			f.Add(b, leaf)
+			first := Key{Hi: 1}.Append(nil)
+			root := nodeAt(s, s.Root(), first)
+			f.Add(root, nodeAt(s, s.root.Load().parts()[0].digest, first))
 		}
 	}
 	f.Fuzz(func(t *testing.T, root, leaf []byte) {

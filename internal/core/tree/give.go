@@ -14,7 +14,7 @@ type Placed struct {
 	Key    Key
 }
 
-// NodesAt is NodeAt for several nodes, and leaves out those that the state lacks. The encodings lie
+// NodesAt returns the encodings of nodes, and leaves out those that the state lacks. They lie
 // in room, as far as they fit. Pages come from the store in rows and stay out of memory, because a
 // transfer needs each of them once.
 func (s *Snapshot) NodesAt(asked []Placed, room []byte) [][]byte {

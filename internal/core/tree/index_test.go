@@ -88,8 +88,7 @@ func (s *shelf) Mend(k Key, d Digest, _ error) ([]byte, bool) {
 	if s.mends++; s.peer == nil {
 		return nil, false
 	}
-	encoding, _ := s.peer.NodeAt(d, k)
-	return encoding, false
+	return nodeAt(s.peer, d, k.Append(nil)), false
 }
 
 func (s *shelf) cache(bytes uint64) *PageCache {
@@ -245,8 +244,7 @@ func TestATransferInStepsGoesOnWithAnotherState(t *testing.T) {
 				asked = append(asked, more...)
 				rng.Shuffle(len(asked), func(i, j int) { asked[i], asked[j] = asked[j], asked[i] })
 				for ; len(nodes) < 40 && len(asked) > 0; asked = asked[1:] {
-					place, _ := tree.Place(asked[0])
-					encoding, _ := state.NodeAt(asked[0], place)
+					encoding := nodeAt(state, asked[0], tree.Place(asked[0]))
 					nodes = append(nodes, Node{asked[0], encoding})
 				}
 				return nodes, nil

@@ -58,12 +58,6 @@ func (k Key) last(n int) Key {
 	return Key{Hi: k.Hi | ^uint64(0)>>(4*n), Lo: ^uint64(0)}
 }
 
-// previous returns the key before k, which must not be the least one.
-func (k Key) previous() Key {
-	lo, borrow := bits.Sub64(k.Lo, 1, 0)
-	return Key{k.Hi - borrow, lo}
-}
-
 // common returns the number of leading digits that k and l share.
 func (k Key) common(l Key) int {
 	if x := k.Hi ^ l.Hi; x != 0 {

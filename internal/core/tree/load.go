@@ -49,7 +49,6 @@ func (c *PageCache) Open(stub []byte) (s *Snapshot, err error) {
 			return nil, &LostPageError{Err: lost}
 		}
 	}
-	c.sent.Store(true)
 	s = newSnapshot(root, c)
 	s.Reader().Has(Key{})
 	if c.last != (Key{}).last(0) {

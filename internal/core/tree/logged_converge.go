@@ -31,7 +31,7 @@ func (l *Logged) Converge(base Ref, root Digest, fetch func(more []Digest) ([]No
 }
 
 // Place is Tree.Place.
-func (l *Logged) Place(d Digest) (Key, bool) { return placeOf(l.asked[d]) }
+func (l *Logged) Place(d Digest) []byte { return l.asked[d].place() }
 
 // grower receives a tree into a Log. It writes an inner node when all children are there.
 type grower struct {

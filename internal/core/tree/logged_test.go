@@ -61,8 +61,7 @@ func (l *logging) copy(most int) (pages int, whole bool) {
 		i := l.IntN(len(asked))
 		d := asked[i]
 		asked = slices.Delete(asked, i, i+1)
-		place, _ := trees.Place(d)
-		encoding, _ := s.NodeAt(d, place)
+		encoding := nodeAt(s, d, trees.Place(d))
 		pages += len(encoding) / nodeLenMax
 		return []Node{{d, encoding}}, nil
 	}, func(uint64) {}, func() bool { return l.IntN(20) == 0 }, func(r Ref) error {

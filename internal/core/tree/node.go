@@ -205,15 +205,6 @@ func (n *node) children() *[16]*node { return (*access)(nil).children(n) }
 // child returns the child of an inner node at a digit, as children does; nil if there is none.
 func (n *node) child(digit int) *node { return n.children()[digit] }
 
-// childDigests calls yield for the digit and digest of each child of an inner node.
-func (n *node) childDigests(h *hasher, yield func(digit int, d Digest)) {
-	for i, kid := range n.children() {
-		if kid != nil {
-			yield(i, h.digest(kid))
-		}
-	}
-}
-
 // storedAs marks a new node whose pairs are in the store.
 func (n *node) storedAs(d Digest) {
 	n.digest = d

@@ -20,7 +20,6 @@ type PageCache struct {
 	last    Key           // no page after it leaves memory
 	limit   atomic.Int64  // pages
 	size    atomic.Uint64 // bytes of the last snapshot
-	sent    atomic.Bool   // pages have left memory
 	reads   atomic.Uint64
 	loading sync.Map                           // nodes whose children are being read, each with a *sync.WaitGroup
 	each    func(n int, do func(i int))        // see ReadInParallel
@@ -92,9 +91,6 @@ func (c *PageCache) Resize(bytes uint64) {
 func (c *PageCache) covers(n *node) bool {
 	return c != nil && n.kind == paged && n.key.Compare(c.last) <= 0
 }
-
-// AllPages reports that all pages are certainly in memory.
-func (r Reader) AllPages() bool { return r.pages == nil || !r.pages.sent.Load() }
 
 // Reads returns how many pages have been read from the store. It is safe on any goroutine.
 func (c *PageCache) Reads() uint64 { return c.reads.Load() }

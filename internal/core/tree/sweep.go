@@ -168,7 +168,6 @@ func (w *sweep) node(n *node, edge bool) (had bool) {
 	if n.cache == nil {
 		n.cache = c
 	}
-	c.sent.Store(true)
 	n.kids.Store(nil)
 	w.excess -= bytes
 	return true

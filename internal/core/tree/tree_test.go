@@ -319,12 +319,11 @@ func checkSnapshots(t *rapid.T, snaps []frozen) {
 }
 
 // restoreFrom restores a tree from a source that has all nodes, but delivers only half of the requested ones at a time, in random
-// order. It verifies that all pairs are reported, in order.
+// order.
 func restoreFrom(tr *Tree, root Digest, source func([]Digest) ([][]byte, error)) error {
 	var owed []Node
 	rng := rand.New(rand.NewPCG(1, 2))
-	var told []pair
-	err := tr.Restore(root, func(more []Digest) ([]Node, error) {
+	return tr.Restore(root, func(more []Digest) ([]Node, error) {
 		var got [][]byte
 		var err error
 		if len(more) > 0 {
@@ -337,34 +336,16 @@ func restoreFrom(tr *Tree, root Digest, source func([]Digest) ([][]byte, error))
 		nodes := owed[:(len(owed)+1)/2]
 		owed = owed[len(nodes):]
 		return nodes, err
-	}, func(uint64) {}, func(k Key, val []byte) error {
-		told = append(told, pair{k, val})
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	_ = tr.Snapshot().Diff(nil, func(k Key, val []byte) error {
-		if len(told) == 0 || told[0].key != k || !bytes.Equal(told[0].val, val) {
-			err = fmt.Errorf("the next pair should be that of %v, not %v", k, told[:min(1, len(told))])
-			return err
-		}
-		told = told[1:]
-		return nil
-	})
-	if err == nil && len(told) > 0 {
-		err = fmt.Errorf("%d extra pairs were reported", len(told))
-	}
-	return err
+	}, func(uint64) {})
 }
 
-// nodesOf is a source with a state's nodes, which notes what it is asked for.
-func nodesOf(s *Snapshot, asked *[]Digest) func([]Digest) ([][]byte, error) {
+// nodesOf is a tree's source with a state's nodes, which notes what it is asked for.
+func nodesOf(tr *Tree, s *Snapshot, asked *[]Placed) func([]Digest) ([][]byte, error) {
 	return func(ds []Digest) (nodes [][]byte, _ error) {
-		*asked = append(*asked, ds...)
 		for _, d := range ds {
-			n, ok := s.Node(d)
-			if !ok {
+			*asked = append(*asked, Placed{d, ParseKey(tr.Place(d))})
+			n := nodeAt(s, d, tr.Place(d))
+			if n == nil {
 				return nil, errors.New("the source does not have the node")
 			}
 			nodes = append(nodes, n)
@@ -379,11 +360,11 @@ func restore(t *rapid.T, a, b frozen) {
 		tr.Put(k, v)
 	}
 	tr.Root()
-	var fetched []Digest
+	var fetched []Placed
 	if rapid.Bool().Draw(t, "distrust") {
 		tr.Distrust()
 	}
-	if err := restoreFrom(tr, b.root, nodesOf(b.snap, &fetched)); err != nil {
+	if err := restoreFrom(tr, b.root, nodesOf(tr, b.snap, &fetched)); err != nil {
 		t.Fatal(err)
 	}
 	if tr.Root() != b.root || !equal(contents(tr.Reader()), b.want) {
@@ -412,23 +393,22 @@ func TestNodesAreFoundInAnyOrder(t *testing.T) {
 		tr.Put(Key{Hi: i % 7, Lo: i}, make([]byte, i))
 	}
 	s := tr.Snapshot()
-	var digests []Digest
+	var asked []Placed
 	fresh := New()
-	if err := restoreFrom(fresh, s.Root(), nodesOf(s, &digests)); err != nil {
+	if err := restoreFrom(fresh, s.Root(), nodesOf(fresh, s, &asked)); err != nil {
 		t.Fatal(err)
 	}
 	again := tr.Snapshot()
-	for _, d := range slices.Backward(digests) {
-		want, _ := s.Node(d)
-		if got, ok := again.Node(d); !ok || !bytes.Equal(got, want) || sha256.Sum256(got) != d {
-			t.Fatalf("node %x: found %v", d[:4], ok)
+	for _, a := range slices.Backward(asked) {
+		if got := nodeAt(again, a.Digest, a.Key.Append(nil)); sha256.Sum256(got) != a.Digest {
+			t.Fatalf("node %x: found %d other bytes", a.Digest[:4], len(got))
 		}
 	}
-	if _, ok := again.Node(Digest{1}); ok {
+	if got := again.NodesAt([]Placed{{Digest: Digest{1}}}, nil); len(got) > 0 {
 		t.Error("found a node that does not exist")
 	}
 	again.Release()
-	if _, ok := again.Node(digests[0]); ok {
+	if got := again.NodesAt(asked, nil); len(got) > 0 {
 		t.Error("a released snapshot still returns nodes")
 	}
 }

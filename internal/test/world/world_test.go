@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/replica/config"
 	"bfsd/replica/sim"
 )
 
@@ -32,7 +33,8 @@ func TestAFileOutlastsAPowerCutAndAChangeOfReplicas(t *testing.T) {
 }
 
 func TestBareNodesRunAnotherService(t *testing.T) {
-	Run(t, Options{Service: sim.KV().New}, func(t *testing.T, w *World) {
+	o := Options{Service: sim.KV().New, Cluster: func(c *config.Cluster) { c.Durability = config.Memory }}
+	Run(t, o, func(t *testing.T, w *World) {
 		w.Replicas[0].Kill()
 		_, err := w.Client("user").Invoke(w.Context(), []byte("s key value"), false)
 		w.Must(err)

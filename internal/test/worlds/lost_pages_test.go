@@ -20,7 +20,7 @@ type forgetful struct {
 	lost, missed atomic.Bool
 }
 
-// CachePages implements replica.CachedService.
+// CachePages implements replica.TreeService.
 func (f *forgetful) CachePages(stored replica.PageStore, bytes uint64) {
 	f.PageStore = stored
 	f.Service.CachePages(f, bytes)

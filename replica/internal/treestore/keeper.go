@@ -186,12 +186,7 @@ func (k *Keeper) Fetch(own *tree.Snapshot, root tree.Digest, fetch func([]tree.D
 }
 
 // Place returns a key on the way to a node that Fetch waits for. It is for Fetch's goroutine.
-func (k *Keeper) Place(d tree.Digest) []byte {
-	if key, ok := k.next.Place(d); ok {
-		return key.Append(nil)
-	}
-	return nil
-}
+func (k *Keeper) Place(d tree.Digest) []byte { return k.next.Place(d) }
 
 func (k *Keeper) writeStep(s *tree.Snapshot) error {
 	if err := k.require(s); err != nil {

@@ -3,6 +3,7 @@ package treestore
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 
@@ -42,14 +43,19 @@ func (c *cutter) use(rng *rand.Rand) {
 	c.rng = rng
 }
 
+// nodeOf returns a state's node that the replica waits for; nil if its place does not lead there.
+func (r *replica) nodeOf(state *tree.Snapshot, d tree.Digest) []byte {
+	return slices.Concat(state.NodesAt([]tree.Placed{{Digest: d, Key: tree.ParseKey(r.Place(d))}}, nil)...)
+}
+
 // fetch brings the replica to a state, and returns how many bytes that took.
 func (r *replica) fetch(state *tree.Snapshot) (fetched int) {
 	r.t.Helper()
 	var asked []tree.Digest
 	got, err := r.Fetch(r.live.Snapshot(), state.Root(), func(more []tree.Digest) (nodes []tree.Node, _ error) {
 		for asked = append(asked, more...); len(nodes) < 8 && len(asked) > 0; asked = asked[1:] {
-			encoding, ok := state.NodeAt(asked[0], tree.ParseKey(r.Place(asked[0])))
-			if !ok {
+			encoding := r.nodeOf(state, asked[0])
+			if encoding == nil {
 				return nil, errors.New("the place does not lead to the node")
 			}
 			nodes, fetched = append(nodes, tree.Node{Digest: asked[0], Encoding: encoding}), fetched+len(encoding)

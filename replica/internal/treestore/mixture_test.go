@@ -22,7 +22,7 @@ func (r *replica) inOrder(s *tree.Snapshot) func([]tree.Digest) ([]tree.Node, er
 	var asked []tree.Digest
 	return func(more []tree.Digest) (nodes []tree.Node, _ error) {
 		for asked = append(asked, more...); len(asked) > 0 && len(nodes) < 64; asked = asked[1:] {
-			encoding, _ := s.NodeAt(asked[0], tree.ParseKey(r.Place(asked[0])))
+			encoding := r.nodeOf(s, asked[0])
 			nodes = append(nodes, tree.Node{Digest: asked[0], Encoding: encoding})
 		}
 		return nodes, nil
