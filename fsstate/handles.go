@@ -58,7 +58,7 @@ func (v reader) fill(via FrontEnd, args Args) Result {
 }
 
 // maskFacts gives the records among facts from the tree the generations in force, in place. So the
-// caches of all releases have the handles that the replicas accept.
+// caches have the handles that the replicas accept.
 func maskFacts(s *inodes.State, facts []byte) {
 	if s.RenewedBelow == 0 {
 		return

@@ -33,7 +33,7 @@ type Planned struct {
 	Offered bool   `json:"offered,omitempty"` // it is ready, and has stored its next key
 }
 
-// EpochNumber returns the epoch that the replica claims. Releases before 0.4 know only the first.
+// EpochNumber returns the epoch that the replica claims. One that tells none is in the first.
 func (s *Status) EpochNumber() uint64 {
 	if s.Epoch == nil {
 		return 0

@@ -16,7 +16,7 @@ type FileUse struct {
 	FilesMax uint64 `json:"files_max"`
 
 	// BytesUsable is Bytes of a full file system: less than BytesMax by the reserve for removing
-	// files, and at most DiskRoom. It is 0 in releases before 0.10.
+	// files, and at most DiskRoom. 0: not told.
 	BytesUsable uint64 `json:"bytes_usable,omitempty"`
 
 	NearlyFullDirs uint64 `json:"nearly_full_dirs,omitempty"` // directories that have used 90 % of a quota or more
@@ -24,7 +24,7 @@ type FileUse struct {
 	UnboundedDirs  uint64 `json:"unbounded_dirs,omitempty"`   // whose limits of bytes let one directory take all inodes
 	UnguardedDirs  uint64 `json:"unguarded_dirs,omitempty"`   // whose snapshots count for no quota, because the cluster is older than that rule
 
-	ComputableHandles bool `json:"computable_handles,omitempty"` // files of release 0.1 await bfsd handles renew
+	ComputableHandles bool `json:"computable_handles,omitempty"` // files whose handles have no secret await bfsd handles renew
 
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom

@@ -4,13 +4,13 @@ package observe
 type Gateway struct {
 	ID    uint32 `json:"id"`
 	Host  string `json:"host"`            // from which it connects
-	NFS   string `json:"nfs,omitempty"`   // where it serves; releases before 0.4 do not tell
+	NFS   string `json:"nfs,omitempty"`   // where it serves; "" if it does not tell
 	Local bool   `json:"local,omitempty"` // only its own machine reaches NFS
 	Open  bool   `json:"open,omitempty"`  // it is not Local, and the export policy admits every machine through it
 
 	ServesMachines bool `json:"serves_machines,omitempty"` // the export policy admits machines with certificates through it
 
-	KnowsEpochs bool   `json:"knows_epochs,omitempty"` // its release follows changes of the replicas
+	KnowsEpochs bool   `json:"knows_epochs,omitempty"` // it follows changes of the replicas
 	Refuses     string `json:"refuses,omitempty"`      // why it would not follow the planned change
 
 	Liars   uint64 `json:"liars,omitempty"`   // bit i: it says that replica i has given it wrong replies
@@ -21,7 +21,7 @@ type Gateway struct {
 const GatewaysMax = 256
 
 // CacheUse shows how the cache of a front end does. Hits and Misses count since its start, as it
-// claims them; releases before 0.6 claim 0.
+// claims them.
 type CacheUse struct {
 	Client  uint32 `json:"client"`
 	Hits    uint64 `json:"hits"`    // reads that the cache answered without a call to the replicas

@@ -128,7 +128,7 @@ func (o *Observer) NeverVoted() {
 // Refused records a message that package auth refused. It is safe on any goroutine.
 func (o *Observer) Refused(from wire.Principal, err error) {
 	o.RefusedPassedOn(from, err)
-	// A forbidden request is not held against the sender: a relaying replica of an earlier release does not check this.
+	// A forbidden request is not held against the sender: it may have passed on one that it could not check.
 	if from.Role == wire.RoleReplica && !errors.Is(err, auth.ErrForbidden) {
 		o.suspect(from.ID, suspectRefused, 0)
 	}

@@ -28,7 +28,7 @@ type Rejoin struct {
 	Rate   float64 `json:"rate"`    // per second: bytes in a state transfer, otherwise batches
 	LeftMs int64   `json:"left_ms"` // estimated time left under the present load; -1: unknown
 
-	Pace Pace `json:"pace"` // zero from releases before 0.5
+	Pace Pace `json:"pace"`
 
 	// Totals since the process started.
 	LoadedBytes      uint64 `json:"loaded_bytes"`      // of the checkpoint in its store

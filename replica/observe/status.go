@@ -27,17 +27,17 @@ type Status struct {
 	Version    string `json:"version"`  // the build
 	Rejoin     Rejoin `json:"rejoin"`   // its lag, and how it catches up
 
-	Cluster string `json:"cluster,omitempty"` // the id in its cluster.toml; "" from releases before 0.6
+	Cluster string `json:"cluster,omitempty"` // the id in its cluster.toml
 
-	// Stall is zero from releases before 0.6. If it Hangs, Active is false, and Root and all that
-	// comes from the service's state are missing.
+	// If Stall Hangs, Active is false, and Root and all that comes from
+	// the service's state are missing.
 	Stall Stall `json:"stall"`
 
-	Epoch *EpochStatus `json:"epoch,omitempty"` // nil from releases before 0.4
+	Epoch *EpochStatus `json:"epoch,omitempty"` // may be nil while the replica starts
 
 	Keys *KeyStatus `json:"keys,omitempty"` // nil while all clients have their configured keys
 
-	Clients *ClientStatus `json:"clients,omitempty"` // nil from releases before 0.8, and until the state lists them
+	Clients *ClientStatus `json:"clients,omitempty"` // nil until the state lists them
 
 	Rules *RulesStatus `json:"rules,omitempty"` // nil while the replica starts
 
@@ -56,9 +56,9 @@ type Status struct {
 
 	OtherBeginning []uint32 `json:"other_beginning,omitempty"` // replicas that have last told it that their stores are of another history
 
-	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil from releases before 0.4, and during a start
+	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil during a start
 
-	Releases []ClientRelease `json:"releases,omitempty"` // of its clients; nil from releases before 0.6
+	Releases []ClientRelease `json:"releases,omitempty"` // of its clients
 
 	Followers []uint32 `json:"followers,omitempty"` // front ends with a read lease
 	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
@@ -92,7 +92,7 @@ type DiskUse struct {
 	Bytes         uint64  `json:"bytes"`           // whole store
 	LogBytes      uint64  `json:"log_bytes"`       // of these, the write-ahead log
 	FreeBytes     uint64  `json:"free_bytes"`      // available to the replica on the file system; see KnowsFree
-	CapacityBytes uint64  `json:"capacity_bytes"`  // of the file system; 0: unknown, as from releases before 0.6
+	CapacityBytes uint64  `json:"capacity_bytes"`  // of the file system; 0: unknown
 	GivenBytes    uint64  `json:"given_bytes"`     // data stored since the start,
 	WrittenBytes  uint64  `json:"written_bytes"`   // and bytes written for it
 	SyncMs        float64 `json:"sync_ms"`         // recent average time to sync the log
@@ -161,7 +161,7 @@ type Report struct {
 	Load        []LoadSample `json:"load"`        // one per second, newest last
 	Flows       []Flow       `json:"flows"`       // newest first; recorded only while somebody watches
 
-	// Caches has each front end that has asked for a read lease; nil from releases before 0.6. Those of
+	// Caches has each front end that has asked for a read lease. Those of
 	// 1,024 gateways would not fit into a Status: see GatewaysMax.
 	Caches []CacheUse `json:"caches,omitempty"`
 }

@@ -15,7 +15,7 @@ import (
 // may know no current key, and the chain proves itself. Such a connection never becomes a link, and
 // counts against the limits of handshakes until it ends.
 
-// chainProtocol is its ALPN name. With protocolPrefix, earlier releases could log it as a version.
+// chainProtocol is its ALPN name. It lacks protocolPrefix, so nobody takes it for a version.
 const chainProtocol = "bfsd-chain/1"
 
 // noMember is the name in the certificate of a port that has only the chain.

@@ -7,7 +7,7 @@ import (
 )
 
 // Complaint is what a client holds against the replicas, for their operators. Like Endpoint, it
-// travels in the client's certificate, where earlier releases ignore it, and is only a claim.
+// travels in the client's certificate, and is only a claim.
 type Complaint struct {
 	Liars   uint64 // bit i: a quorum has contradicted a reply of replica i
 	Stalled bool   // calls get no result, despite links to a quorum

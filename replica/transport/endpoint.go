@@ -6,7 +6,7 @@ import (
 )
 
 // Endpoint is where a client serves its own users. It travels in the subject of the client's
-// certificate, so it lasts as long as the link, and earlier releases ignore it. It is the client's
+// certificate, so it lasts as long as the link. It is the client's
 // own claim: show it to operators, and decide nothing by it.
 type Endpoint struct {
 	Addr  netip.AddrPort // zero: not told

@@ -13,7 +13,7 @@ import (
 
 // A transport belongs to the epoch of its keyring, and links only to peers in that epoch. So no
 // frame counts in another one, even under the same key. The epoch travels in the certificate, which
-// the handshake signs. A certificate that names none is of epoch 0, like those of earlier releases.
+// the handshake signs. A certificate that names none is of epoch 0.
 
 // claims is what a certificate says besides its owner's name.
 type claims struct {

@@ -25,7 +25,7 @@ const (
 	partMax = 4*recordSize - 2*headerSize
 )
 
-// padding is queued like a frame, but consists of the headers of keep-alives, which all releases skip.
+// padding is queued like a frame, but consists of the headers of keep-alives, which the peer skips.
 var padding = make([]byte, partMax)
 
 func isPadding(frame []byte) bool { return len(frame) > 0 && &frame[0] == &padding[0] }

@@ -23,9 +23,9 @@ type PeerStats struct {
 	Connected bool
 	Host      netip.Addr // at the other end of the link; zero without one
 	Serves    Endpoint   // as the peer says
-	Knows     string     // its Config.Knows; "" without a link, or if its release knows no epochs
+	Knows     string     // its Config.Knows; "" without a link
 	Complaint Complaint  // as the peer says
-	Release   string     // at its last link, such as "0.6"; "" if it has had none, or has no key any more
+	Release   string     // at its last link, such as "0.12"; "" if it has had none, or has no key any more
 
 	Links               uint64 // total
 	FramesIn, BytesIn   uint64

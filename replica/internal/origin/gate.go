@@ -46,8 +46,8 @@ func (g *Gate) greet() {
 	g.links.Greet(wire.Encode(&wire.Origin{Time: uint64(o.Time), Exact: o.exact()}))
 }
 
-// Met returns a channel that is closed once f+1 other replicas have shown no other origin. Those of
-// earlier releases count only through Up.
+// Met returns a channel that is closed once f+1 other replicas have shown no other origin. Those whose
+// protocol version has no ORIGIN count only through Up.
 func (g *Gate) Met() <-chan struct{} { return g.met }
 
 // Up is for transport.Config.
