@@ -35,7 +35,7 @@ spec:
         - name: gateway
           image: "bfsd:0.12"
           args: [gateway, --config=/etc/bfsd/cluster.toml, --key=/etc/bfsd-key/key, "--nfs=127.0.0.1:12049", "--status=127.0.0.1:12080"]
-          env: # not --dir, which a gateway that imageTag holds back may not know
+          env: # not flags, which a gateway that imageTag holds back may not know
             - {name: STATE_DIRECTORY, value: /data}
           ports: # also a port of the node, so a pod's successor waits for its end
             - {name: status, containerPort: 12080}
