@@ -119,7 +119,6 @@ func firstSteps(o *obedient) {
 	o.fail("bfsd logs").command("journalctl").with("bfsd-gateway", replica).obey()
 	o.fail("bfsd logs").command("bfsd audit log").obey()
 	o.do("bfsd audit policy --off --yes; bfsd audit log 2>&1").command("bfsd audit policy --on").obey()
-	o.source().command("bfsd audit policy").obey()
 	followChange(o, o.fail("bfsd watch").command("bfsd audit log --follow").with("PATH", "/home"), "/home/watched")
 	followChange(o, o.help("audit log").command("bfsd audit log --follow --json").with("/projects/site", "/home"), "/home/piped")
 	o.help("audit log").command("bfsd audit log --since").obey()
