@@ -52,7 +52,7 @@ func (d *deployment) checkOldClients() {
 		case !m.skipped: // replicas before 0.10 cannot learn of its upgrade
 			d.object("the mirror or backup job with the key %s would lose its link: at its last run, its release was before %v. "+
 				"Give its machine the new program, and add --skip %s. For a mirror, type instead:\n    %s",
-				m.name, oldestLinked, terminal.Quote(m.name), d.commandWith(m))
+				m.name, oldestLinked, terminal.Quote(m.name), d.commandWith(append(gateways, m)...))
 		}
 	}
 }

@@ -104,6 +104,12 @@ func TestOneReplicaCannotForceAStop(t *testing.T) {
 		w.prepare = func(d *deployment) { d.report.Replicas[0].Rules = nil }
 		kit.Must(w.t, w.deploy(Options{Yes: true}))
 	})
+	withCluster(t, func(w *model) { // too few answer to tell the level
+		w.upgrade()
+		w.stopReplicas(0, 1, 2)
+		w.says("replica-0", "version", "bfsd 0.9")
+		kit.Must(w.t, w.deploy(Options{Yes: true}))
+	})
 }
 
 func TestAnOldGatewayPrecedesARollingUpgrade(t *testing.T) {
