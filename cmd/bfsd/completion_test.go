@@ -92,7 +92,9 @@ func TestCompletionOffersEveryVisibleNameAndNoOther(t *testing.T) {
 	check = func(node *kong.Node, line string) {
 		var commands []string
 		for _, child := range node.Children {
-			commands = append(commands, child.Name)
+			if !child.Hidden {
+				commands = append(commands, child.Name)
+			}
 			check(child, line+child.Name+" ")
 		}
 		if got := offered(root, "help "+line); !slices.Equal(got, commands) {

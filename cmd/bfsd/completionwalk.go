@@ -152,7 +152,9 @@ func (at *linePosition) offerFlag(current string) offer {
 
 func (at *linePosition) subcommands() (all []candidate) {
 	for _, child := range at.command.Children {
-		all = append(all, candidate{child.Name, child.Help})
+		if !child.Hidden {
+			all = append(all, candidate{child.Name, child.Help})
+		}
 	}
 	return all
 }

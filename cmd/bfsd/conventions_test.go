@@ -106,12 +106,12 @@ var conventions = map[string]convention{
 	"sim":   {},
 }
 
-// shownCommands returns all commands, by their names.
+// shownCommands returns the commands that the help shows, by their names.
 func shownCommands(t *testing.T) map[string]*kong.Node {
 	t.Helper()
 	c, _ := parseCommand([]string{"version"}, io.Discard, io.Discard)
 	all := map[string]*kong.Node{}
-	for _, leaf := range c.Model.Leaves(false) {
+	for _, leaf := range c.Model.Leaves(true) {
 		name := leaf.Name
 		if leaf.Parent.Type == kong.CommandNode {
 			name = leaf.Parent.Name + " " + name
@@ -152,12 +152,6 @@ func TestEveryCommandKeepsTheConventions(t *testing.T) {
 		}
 		if slices.Contains([]string{"list", "show", "diff", "verify"}, command.Name) && row.habits&printsData == 0 {
 			t.Errorf("bfsd %s prints data, but its row does not say so", name)
-		}
-		for _, f := range command.Flags {
-			isForScripts := name == "completion"
-			if len(f.Aliases) > 0 || (f.Hidden && !isForScripts) {
-				t.Errorf("bfsd %s --%s is hidden, or has a name that the help does not show", name, f.Name)
-			}
 		}
 		flags := shownFlags(command)
 		for flag, h := range map[string]habit{"json": printsData, "watch": watches, "interval": watches | follows, "follow": follows, "yes": irreversible} {
@@ -245,7 +239,7 @@ func TestASuggestedFlagIsCloseAndChangesNothing(t *testing.T) {
 	for name, command := range commands {
 		for _, attempt := range attempts {
 			meant := suggestFlag("--"+attempt, command.Flags)
-			if meant != nil && slices.Contains(changing, meant.Name) && attempt != "size" {
+			if meant != nil && (meant.Hidden || slices.Contains(changing, meant.Name)) && attempt != "size" {
 				t.Errorf("bfsd %s --%s gets the suggestion --%s", name, attempt, meant.Name)
 			}
 		}

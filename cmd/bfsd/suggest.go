@@ -31,12 +31,12 @@ func suggestFlag(typed string, flags []*kong.Flag) *kong.Flag {
 		return nil
 	}
 	for _, other := range otherFlags[name] {
-		i := slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == other })
+		i := slices.IndexFunc(flags, func(f *kong.Flag) bool { return f.Name == other && !f.Hidden })
 		if i >= 0 {
 			return flags[i]
 		}
 	}
-	near := slices.DeleteFunc(slices.Clone(flags), func(f *kong.Flag) bool { return !isNear(name, f.Name) })
+	near := slices.DeleteFunc(slices.Clone(flags), func(f *kong.Flag) bool { return f.Hidden || !isNear(name, f.Name) })
 	if len(near) != 1 || !slices.Contains(safeToSuggest, near[0].Name) {
 		return nil
 	}
