@@ -66,7 +66,7 @@ func (d *deployment) lockouts() (found []doctor.Finding) {
 		}
 		hosts := m.clientHosts(firstUnreservedPort)
 		servesOthers := (m.role == roleGateway && l.OnNetwork) || slices.Contains(found, finding) || len(hosts) > 0
-		if d.tooOld && !d.canReadPolicy() && (servesOthers || d.isOpenReplica(m)) {
+		if d.tooOld && !d.canReadPolicy() && (servesOthers || d.isOpenReplica(m, l)) {
 			servesOthers = true
 			found = append(found, m.possibleLockout())
 		}
@@ -81,9 +81,18 @@ func (d *deployment) lockouts() (found []doctor.Finding) {
 	return append(slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.Code == doctor.AnyPort }), ports...)
 }
 
-// isOpenReplica reports whether other hosts use a replica's front end, or it says that all may.
-func (d *deployment) isOpenReplica(m *member) bool {
-	return m.votes() && (len(m.nfsClients()) > 0 || (d.answers(m) && d.report.Replicas[m.id].OpenNFS))
+// isOpenReplica reports whether other hosts use a replica's front end, or all may.
+func (d *deployment) isOpenReplica(m *member, l doctor.Listener) bool {
+	if !m.votes() {
+		return false
+	}
+	inUse := len(m.nfsClients()) > 0
+	if !d.answers(m) {
+		return inUse
+	}
+	said := &d.report.Replicas[m.id]
+	openByDefault := said.Rules == nil && l.OnNetwork // release 0.1, which does not tell
+	return inUse || said.OpenNFS || openByDefault
 }
 
 // possibleLockout stands in for the finding about a front end while the export policy is unknown.

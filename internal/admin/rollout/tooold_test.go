@@ -11,6 +11,7 @@ import (
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
+	"bfsd/replica/config"
 )
 
 func (h *modelHost) runRelease(minor int) {
@@ -175,6 +176,21 @@ func TestLockoutsOfAnOldClusterComeFromItsHostsIfItHasNoLink(t *testing.T) {
 		u.says("desk", "command", encoded("bfsd gateway --nfs 0.0.0.0:12049")[0])
 		kit.Must(u.t, u.start())
 		u.wantListed(u.said, "--keep-hosts desk=NETWORK", portWarning)
+	})
+}
+
+func TestReplicasThatDoNotTellCountAsOpen(t *testing.T) {
+	withClosingUpgrade(t, func(u *closingUpgrade) {
+		u.editEverywhere(func(c *config.Cluster) { c.Replicas[1].NFS = "r1.example:12051" })
+		u.runRelease(9)
+		u.DryRun = true
+		u.prepare = func(d *deployment) { // as in 0.1
+			for i := range d.report.Replicas {
+				d.report.Replicas[i].Rules = nil
+			}
+		}
+		kit.Must(u.t, u.start())
+		u.wantListed(u.said, "--keep-hosts replica-1=NETWORK")
 	})
 }
 
