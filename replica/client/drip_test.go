@@ -13,10 +13,12 @@ import (
 	"bfsd/replica/wire"
 )
 
+// The order of goroutines decides which calls are samples, so 60 programs take 0.7 to 1.9 s. Without
+// samples they would take 90 s.
 func TestAPrimaryGainsLittleByASlowQueue(t *testing.T) {
 	tier.Slow(t)
 	for _, programs := range []int{4, 20, 60} {
-		if usual, took := besideSlowQueue(t, programs, 50); took > 900*time.Millisecond+12*usual {
+		if usual, took := besideSlowQueue(t, programs, 50); took > time.Second+time.Duration(programs)*usual*2/3 {
 			t.Error("the primary gains too much")
 		}
 	}
