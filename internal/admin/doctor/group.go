@@ -199,7 +199,7 @@ func (x *examination) versions(all Report) {
 	if len(by) > 1 {
 		advice := "Finish the upgrade, one replica at a time: see docs/upgrading.md."
 		if all.TooOld() {
-			advice = tooOldAdvice
+			advice = tooOldAdvice(x.cluster)
 		}
 		x.find(Warning, "builds", advice, "different ones run:\n%s", strings.Join(lines, "\n"))
 		return

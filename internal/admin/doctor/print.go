@@ -84,7 +84,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 		fmt.Fprintf(w, "  %s\n", advice)
 	}
 	if s.TooOld() {
-		fmt.Fprintf(w, "%s\n  %s\n", TooOldText, tooOldAdvice)
+		fmt.Fprintf(w, "%s\n  %s\n", TooOldText, tooOldAdvice(cluster))
 	}
 	if note := s.blockedNote(cluster.F()); note != "" {
 		fmt.Fprintf(w, "WARNING: %s\n", note)

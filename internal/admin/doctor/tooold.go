@@ -20,8 +20,13 @@ const (
 // TooOldText says what TooOld means.
 const TooOldText = "the cluster is too old for a rolling upgrade, which needs release 0.11 at feature level 10"
 
-const tooOldAdvice = "Restart all replicas together with this program: bfsd deploy --pause. Until then, use the cluster's own release for other commands. " +
-	"See docs/upgrading.md#from-010-or-earlier."
+func tooOldAdvice(cluster *config.Cluster) string {
+	how := "Restart all replicas together with this program: bfsd deploy --pause."
+	if cluster.Durability == config.Memory {
+		how = "With durability memory, a stop loses all files. So upgrade to 0.11 first, or restore a backup with this program."
+	}
+	return how + " Until then, use the cluster's own release for other commands. See docs/upgrading.md#from-010-or-earlier."
+}
 
 // TooOld reports whether a correct replica runs an earlier release below the oldest feature level
 // that this one serves. Replicas of this release leave such a level by themselves.
@@ -69,7 +74,7 @@ func (s Report) OldClients(cluster *config.Cluster) (old, unseen []uint32) {
 // unlinkableAdvice says when to upgrade a client that would lose its link.
 func (s Report) unlinkableAdvice() string {
 	const page = ": see docs/upgrading.md#gateways-mirrors-and-backup-jobs."
-	if s.Unlinkable() { // with this release, it could not link to the present ones
+	if s.TooOld() { // with this release, it would not work with the present ones
 		return "Upgrade it together with the replicas" + page
 	}
 	return "Upgrade it before the replicas" + page

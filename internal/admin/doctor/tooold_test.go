@@ -65,6 +65,22 @@ func TestAClusterThatIsTooOldIsRecognised(t *testing.T) {
 	}
 }
 
+func TestNobodyIsToldToStopAClusterWithoutDisks(t *testing.T) {
+	old := atLevel(9, 9)
+	report := reportOf(observe.Status{Active: true, Peers: 3}, old, old, old, old)
+	x := examination{cluster: &config.Cluster{Replicas: make([]config.Replica, 4), Durability: config.Memory}}
+	x.upgrade(report)
+	var status strings.Builder
+	if err := report.Print(&status, x.cluster, "cluster.toml"); err != nil {
+		t.Fatal(err)
+	}
+	for _, said := range []string{fmt.Sprint(x.findings), status.String()} {
+		if strings.Contains(said, "Restart all replicas") || !strings.Contains(said, "a stop loses all files") {
+			t.Error(said)
+		}
+	}
+}
+
 func TestClientsThatWouldLoseTheirLinksAreFound(t *testing.T) {
 	cluster := &config.Cluster{Replicas: make([]config.Replica, 4), Clients: []config.Client{
 		{ID: 100, Name: "desk"}, {ID: 101, Name: "vault", Backup: true}, {ID: 102, Name: "admin", Operator: true}, {ID: 103, Name: "off"},
@@ -91,7 +107,7 @@ func TestDoctorSaysWhenToUpgradeAGateway(t *testing.T) {
 		want     string
 	}{
 		{8, "0.9", false, "together with the replicas"},
-		{9, "0.9", true, "before the replicas"},
+		{9, "0.9", true, "together with the replicas"},
 		{10, "0.9", true, "before the replicas"},
 		{10, "0.10", true, "after all replicas"},
 	} {

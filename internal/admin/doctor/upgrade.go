@@ -111,7 +111,7 @@ func unitOf(frontEnd string) string {
 // upgrade reports what the defaults of this release would change, and a level that waits for that.
 func (x *examination) upgrade(report Report) {
 	if report.TooOld() {
-		x.find(Warning, "upgrade", tooOldAdvice, TooOldText)
+		x.find(Warning, "upgrade", tooOldAdvice(x.cluster), TooOldText)
 	}
 	if report.Held() {
 		x.find(Wrong, "upgrade", "Decide with: "+UpgradeCommand(x.Config), HeldText)
