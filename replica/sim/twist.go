@@ -39,7 +39,8 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 		}
 	case *wire.Rules:
 		if t.rng.IntN(2) == 0 {
-			return &wire.Rules{Replica: m.Replica, Supported: t.rng.Uint32N(4), Bound: t.rng.Uint32N(4), Agreed: t.rng.Uint32N(4)}
+			near := func() uint32 { return oldRelease - 1 + t.rng.Uint32N(4) }
+			return &wire.Rules{Replica: m.Replica, Supported: near(), Bound: near(), Agreed: near()}
 		}
 	case *wire.Promise:
 		if t.has[falsePromises] {
