@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/test/kit"
+	"bfsd/replica/observe"
 )
 
 func TestWaitEndsOnTimeBesideHungReplicas(t *testing.T) {
@@ -18,4 +20,20 @@ func TestWaitEndsOnTimeBesideHungReplicas(t *testing.T) {
 			t.Errorf("exit code %d: %s", code, errs)
 		}
 	})
+}
+
+// A loop that upgrades one replica after the other must stop at the first.
+func TestWaitAllowsNoRollingUpgradeOfAnOldCluster(t *testing.T) {
+	for level, want := range map[uint32]int{9: exit.Failure, 10: exit.OK} {
+		conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+			status := observe.Status{Active: true, Peers: 3, Rules: &observe.RulesStatus{InForce: level, Supported: level}}
+			if err := json.NewEncoder(w).Encode(status); err != nil {
+				t.Error(err)
+			}
+		})
+		code, _, errs := cliRun(t, "wait", "--id", "0", "--config", conf)
+		if code != want || strings.Contains(errs, "bfsd deploy --pause") != (want == exit.Failure) {
+			t.Errorf("at level %d wait exits with %d, and says %q", level, code, errs)
+		}
+	}
 }

@@ -45,6 +45,9 @@ func (o *Observer) Wait(ctx context.Context, wanted []uint32, timeout time.Durat
 		case !report.Stopped():
 			missing = report.Verdict.Reasons()
 		}
+		if len(missing) == 0 && report.TooOld() { // another replica's restart would end the service
+			return nil, fmt.Errorf("%s. %s", TooOldText, tooOldAdvice(cluster))
+		}
 		if len(missing) == 0 {
 			if report.Verdict.Spare == 0 {
 				noSpare = report.Verdict.Reasons()
