@@ -70,15 +70,17 @@ func TestDeployUpgradesRelease01WithAPause(t *testing.T) {
 	f.succeeds("cp ../old ../0.1/bfsd")
 	const byHand = "ssh root@%[1]s mkdir bfsd\nscp -r ../0.1/* cluster.toml %[2]s root@%[1]s:bfsd/\nssh root@%[1]s bfsd/install %[3]s\nrm -r %[2]s"
 	for i, host := range f.replicas {
+		f.sh(host, "sed -i s/^127.0.1.1/"+f.address(host)+"/ /etc/hosts") // 0.1 listens only where its name leads
 		f.succeeds(fmt.Sprintf(byHand, host, fmt.Sprint("replica-", i), fmt.Sprint("replica ", i)))
 	}
 	f.succeeds("../old wait --config cluster.toml\n" + fmt.Sprintf(byHand, desk, "gateway-100", "gateway"))
 	f.startWriter(desk)
-	f.says("bfsd deploy --dry-run", 0, "and with which release: desk")
+	f.says("bfsd deploy --dry-run", 0, "and with which release: desk", "--keep-hosts replica-0=NETWORK")
 	const all = "bfsd deploy replica-0 replica-1 replica-2 replica-3 desk=desk.example"
 	f.declinesToPause(all)
 
-	f.says(all+" --pause --yes", 6, "lock nobody out", "bfsd handles renew")
+	f.says(all+" --pause --yes", 6, "bfsd export-policy upgrade", "bfsd handles renew")
+	f.succeeds("bfsd export-policy upgrade --force") // nobody mounts the replicas, which 0.1 leaves open
 	f.checkStoppedUpgrade()
 }
 
