@@ -2,29 +2,10 @@ package cache
 
 import (
 	"context"
-	"fmt"
 	"testing"
 
 	"bfsd/fsstate"
 )
-
-// ownChange makes a change through the cache, and waits for its result.
-func (w *world) ownChange(args fsstate.Args) {
-	c := &inFlight{op: &fsstate.Op{Args: args}}
-	w.begin(c)
-	w.execute()
-	w.endBatch()
-	w.c.settle(c.op, c.touches, &c.out, nil)
-	w.changes = nil
-}
-
-func (w *world) lookUpAll(dir fsstate.Handle, files int) (calls int) {
-	return w.callsOf(func() {
-		for i := range files {
-			w.use(&fsstate.Lookup{Dir: dir, Name: fmt.Sprint("file", i)})
-		}
-	})
-}
 
 // The replicas answer reads, but order nothing, as when the primary has just failed.
 func TestAReadDoesNotWaitForAnAgreementAfterACancelledChange(t *testing.T) {
