@@ -25,7 +25,7 @@ var busyRows = []activity.Row{
 	{Caller: activity.Caller{Gateway: "desk", Machine: "127.0.0.1"}, Counts: activity.Counts{Changes: 12, Reads: 3, WrittenBytes: 5 << 19}},
 }
 
-// countingCluster returns the cluster.toml of four replicas, each good, lying, foreign, old or dead.
+// countingCluster returns the cluster.toml of four replicas, each good, lying, foreign, dead, or some other server.
 func countingCluster(t *testing.T, kinds string) string {
 	t.Helper()
 	path := filepath.Join(initCluster(t), "cluster.toml")
@@ -40,7 +40,7 @@ func countingCluster(t *testing.T, kinds string) string {
 			report.Rows = []activity.Row{accused, accused}
 		case "foreign":
 			report.Replica = 0
-		case "old":
+		case "other":
 			handler = http.NotFoundHandler()
 		case "dead":
 			handler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
@@ -67,7 +67,7 @@ func TestTopNeedsThreeOfFourReplicas(t *testing.T) {
 	top := func(kinds string) (int, string, string) {
 		return cliRun(t, "top", "--json", "--timeout", "1m", "--config", countingCluster(t, kinds))
 	}
-	for absent, reason := range map[string]string{"dead": "the connection was closed", "old": "it needs an upgrade", "foreign": "another replica"} {
+	for absent, reason := range map[string]string{"dead": "the connection was closed", "other": "it answered 404", "foreign": "another replica"} {
 		_, out, errs := top("lying good good " + absent)
 		var got statuspage.Top
 		err := json.Unmarshal([]byte(out), &got)

@@ -177,6 +177,7 @@ func TestDoctorFindings(t *testing.T) {
 		{"other builds", func(p *patient) {
 			for i := range p.statuses {
 				p.statuses[i].Version = "v9"
+				p.statuses[i].Rules = atLevel(uint32(fsop.RulesNewest), uint32(fsop.RulesNewest))
 			}
 		}, Warning, "builds", "this program is another build"},
 		{"lag", func(p *patient) { p.statuses[1].Committed = 10 }, Warning, "replica 1", "990 batches behind"},

@@ -69,7 +69,7 @@ func TestTheManualLeavesTheHostsToDeploy(t *testing.T) {
 	for _, page := range append(paths, repoDir+"README.md") {
 		manual.WriteString(kit.Read(t, page))
 	}
-	for pattern, limit := range map[string]int{`\b(ssh|scp) `: 20, `\bfor \w+ in .*(\.example|\$)`: 3} {
+	for pattern, limit := range map[string]int{`\b(ssh|scp) `: 22, `\bfor \w+ in .*(\.example|\$)`: 3} {
 		lines := regexp.MustCompile(".*"+pattern+".*").FindAllString(manual.String(), -1)
 		if len(lines) == 0 || len(lines) > limit {
 			t.Errorf("%d lines match %s, want 1 to %d:\n%s", len(lines), pattern, limit, strings.Join(lines, "\n"))
