@@ -1,5 +1,7 @@
 package fsstate
 
+import "bfsd/internal/core/fsop"
+
 // Clock returns the clock of the order (PROTOCOL.md, "Time"). It is at least the agreed time of each
 // change in the state.
-func (fs *FS) Clock() Time { return fs.state.Last }
+func (fs *FS) Clock() fsop.Time { return fs.state.Last }

@@ -11,18 +11,18 @@ import (
 // a renewal replaces them.
 
 // renewHandles executes fsop.RenewHandles.
-func (fs *FS) renewHandles(_ request, a *fsop.RenewHandles) Result {
+func (fs *FS) renewHandles(_ request, a *fsop.RenewHandles) fsop.Result {
 	var o fsop.RenewalOrder
 	r := new(fsop.RenewHandlesResult)
 	r.Status = fs.members.DecodeOrder(fsop.RenewalOrderDomain, a.Order, a.Signature, &o)
 	switch {
-	case r.Status != OK:
-	case len(o.Key) != len(Seed{}):
-		r.Status = EINVAL
+	case r.Status != fsop.OK:
+	case len(o.Key) != len(fsop.Seed{}):
+		r.Status = fsop.EINVAL
 	default:
-		r.Status = fs.files.RenewHandles(Seed(o.Key))
+		r.Status = fs.files.RenewHandles(fsop.Seed(o.Key))
 	}
-	if r.Status == OK {
+	if r.Status == fsop.OK {
 		fs.locks.DropAll()
 	}
 	return r
@@ -43,7 +43,7 @@ func (s *Snapshot) HasComputableHandles() bool { return checkHandles(s.view().Vi
 // RenewComputableHandles renews the handles of a state that belongs to no group yet, such as one
 // from Refound, if any can be computed. That is also so after a Salvage without the superblock.
 // key must be random.
-func (fs *FS) RenewComputableHandles(key Seed) {
+func (fs *FS) RenewComputableHandles(key fsop.Seed) {
 	if fs.state.Rules >= fsop.RulesRenewal && fs.view().HasComputableHandles() {
 		fs.files.RenewHandles(key)
 		fs.flush()
@@ -51,7 +51,7 @@ func (fs *FS) RenewComputableHandles(key Seed) {
 }
 
 // fill answers a Fill or an Observe.
-func (v reader) fill(via FrontEnd, args Args) Result {
+func (v reader) fill(via fsop.FrontEnd, args fsop.Args) fsop.Result {
 	r := v.observe(via, args)
 	maskFacts(v.State, r.Facts)
 	return r

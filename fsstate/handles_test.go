@@ -10,7 +10,7 @@ import (
 	"bfsd/internal/test/kit"
 )
 
-var renewalKey = Seed{'k', 'e', 'y'}
+var renewalKey = fsop.Seed{'k', 'e', 'y'}
 
 func signedRenewal(key []byte) *fsop.RenewHandles {
 	order := fsop.AppendValue(nil, &fsop.RenewalOrder{Key: key})
@@ -18,19 +18,19 @@ func signedRenewal(key []byte) *fsop.RenewHandles {
 }
 
 // computedHandle is what a reader of cluster.toml can make of an inode number.
-func computedHandle(ino uint64) Handle {
+func computedHandle(ino uint64) fsop.Handle {
 	seed := testSeed
-	return Handle{Ino: ino, Gen: layout.Generation(&seed, ino)}
+	return fsop.Handle{Ino: ino, Gen: layout.Generation(&seed, ino)}
 }
 
 // upgradedWorld has /closed/file from the first rules, and the newest rules in force.
-func upgradedWorld(t *testing.T) (w *world, dir, file Handle) {
+func upgradedWorld(t *testing.T) (w *world, dir, file fsop.Handle) {
 	t.Helper()
 	w = newWorld(t, Config{Signed: hashSigned})
 	dir = w.mkdir(alice, w.root(), "closed", 0o700)
 	file = w.create(alice, dir, "file", 0o666)
 	w.write(alice, file, 0, "content")
-	w.fs.Raise(RulesNewest)
+	w.fs.Raise(fsop.RulesNewest)
 	return w, dir, file
 }
 
@@ -45,14 +45,14 @@ func (w *world) needsRenewal() bool {
 }
 
 // wantRenewed checks that /closed/file is whole, and that no computed handle leads to it.
-func (w *world) wantRenewed() (file Handle) {
+func (w *world) wantRenewed() (file fsop.Handle) {
 	w.Helper()
 	file = w.walkTo(alice, w.root(), "closed/file")
 	if got := w.read(file, 0, 100); got != "content" {
 		w.Errorf("the file has %q", got)
 	}
 	for ino := uint64(layout.RootIno + 1); ino < w.fs.state.NextIno; ino++ {
-		w.refuses(bob, ESTALE, &GetAttr{Object: computedHandle(ino)})
+		w.refuses(bob, fsop.ESTALE, &fsop.GetAttr{Object: computedHandle(ino)})
 	}
 	w.sound()
 	return file
@@ -61,7 +61,7 @@ func (w *world) wantRenewed() (file Handle) {
 func TestARenewalEndsComputedHandles(t *testing.T) {
 	w, _, old := upgradedWorld(t)
 	root := w.root()
-	must[*ReadResult](w, bob, &Read{Object: computedHandle(old.Ino), Count: 100})
+	must[*fsop.ReadResult](w, bob, &fsop.Read{Object: computedHandle(old.Ino), Count: 100})
 	if !w.needsRenewal() {
 		t.Error("the state does not ask for a renewal")
 	}
@@ -84,27 +84,27 @@ func TestARenewalNeedsAnOperatorAKeyAndItsFeatureLevel(t *testing.T) {
 	w, _, _ := upgradedWorld(t)
 	forged := signedRenewal(renewalKey[:])
 	forged.Signature[0]++
-	w.refuses(superuser, EPERM, forged)
-	w.refuses(superuser, EINVAL, signedRenewal([]byte("short")))
+	w.refuses(superuser, fsop.EPERM, forged)
+	w.refuses(superuser, fsop.EINVAL, signedRenewal([]byte("short")))
 	w.renewHandles()
-	w.refuses(superuser, ENOTSYNC, signedRenewal(make([]byte, len(Seed{}))))
+	w.refuses(superuser, fsop.ENOTSYNC, signedRenewal(make([]byte, len(fsop.Seed{}))))
 
 	earlier := newWorld(t, Config{Rules: fsop.RulesRenewal - 1, Signed: hashSigned})
-	earlier.refuses(superuser, EBADOP, signedRenewal(renewalKey[:]))
+	earlier.refuses(superuser, fsop.EBADOP, signedRenewal(renewalKey[:]))
 }
 
 func TestARenewalCoversSnapshotsAndRestores(t *testing.T) {
 	w, dir, _ := upgradedWorld(t)
 	w.takeSnapshot("s")
 	past := w.walkTo(alice, w.root(), ".snapshot/s/closed/file")
-	must[*RemoveResult](w, alice, &Remove{Dir: dir, Name: "file"})
-	must[*RemoveResult](w, alice, &Rmdir{Dir: w.root(), Name: "closed"})
+	must[*fsop.RemoveResult](w, alice, &fsop.Remove{Dir: dir, Name: "file"})
+	must[*fsop.RemoveResult](w, alice, &fsop.Rmdir{Dir: w.root(), Name: "closed"})
 	w.fs.files.EraseAllRemoved()
 	if !w.needsRenewal() {
 		t.Error("the state overlooks the files of its snapshot")
 	}
 	w.renewHandles()
-	w.refuses(alice, ESTALE, &GetAttr{Object: past})
+	w.refuses(alice, fsop.ESTALE, &fsop.GetAttr{Object: past})
 	if got := w.read(w.walkTo(alice, w.root(), ".snapshot/s/closed/file"), 0, 100); got != "content" {
 		t.Errorf("the snapshot has %q", got)
 	}
@@ -122,9 +122,9 @@ func TestARenewalCoversRemovedFiles(t *testing.T) {
 	w, dir, old := upgradedWorld(t)
 	w.renewHandles()
 	file := w.wantRenewed()
-	must[*RemoveResult](w, alice, &Remove{Dir: w.walkTo(alice, w.root(), "closed"), Name: "file"})
-	w.refuses(alice, ESTALE, &Lookup{Dir: dir, Name: "file"})
-	w.refuses(bob, ESTALE, &GetAttr{Object: old.Removed()})
+	must[*fsop.RemoveResult](w, alice, &fsop.Remove{Dir: w.walkTo(alice, w.root(), "closed"), Name: "file"})
+	w.refuses(alice, fsop.ESTALE, &fsop.Lookup{Dir: dir, Name: "file"})
+	w.refuses(bob, fsop.ESTALE, &fsop.GetAttr{Object: old.Removed()})
 	w.write(alice, file.Removed(), 0, "C")
 	if got := w.read(file.Removed(), 0, 100); got != "Content" {
 		t.Errorf("the removed file has %q", got)
@@ -154,29 +154,29 @@ func TestCachesGetOnlyRenewedHandles(t *testing.T) {
 	file := w.wantRenewed()
 	for _, observes := range []bool{false, true} {
 		c, fill := NewCopy(), &fsop.Fill{Object: file, Begin: true}
-		var ask Args = fill
+		var ask fsop.Args = fill
 		if observes {
-			ask = &Observe{Object: file, Begin: true}
+			ask = &fsop.Observe{Object: file, Begin: true}
 		}
-		c.Fill(fill, must[*ObserveResult](w, superuser, ask), always)
+		c.Fill(fill, must[*fsop.ObserveResult](w, superuser, ask), always)
 		wantAnswers := func(when string) {
 			t.Helper()
-			op := &Op{Args: &GetAttr{Object: file}}
-			want, _ := w.fs.Query(EncodeOp(op))
-			got := c.Attempt(FirstGateway, op).Result
-			if got == nil || !bytes.Equal(EncodeResult(got), want) {
+			op := &fsop.Op{Args: &fsop.GetAttr{Object: file}}
+			want, _ := w.fs.Query(fsop.EncodeOp(op))
+			got := c.Attempt(fsop.FirstGateway, op).Result
+			if got == nil || !bytes.Equal(fsop.EncodeResult(got), want) {
 				t.Errorf("%s %v, the cache answers the new handle with %+v", when, ask.Kind(), got)
 			}
-			got = c.Attempt(FirstGateway, &Op{Args: &GetAttr{Object: old}}).Result
-			if got != nil && got.Code() != ESTALE {
+			got = c.Attempt(fsop.FirstGateway, &fsop.Op{Args: &fsop.GetAttr{Object: old}}).Result
+			if got != nil && got.Code() != fsop.ESTALE {
 				t.Errorf("%s %v, the cache answers the old handle with %+v", when, ask.Kind(), got)
 			}
 		}
 		wantAnswers("after")
-		write := &Write{Object: file, Data: []byte("content")}
-		must[*WriteResult](w, alice, write)
+		write := &fsop.Write{Object: file, Data: []byte("content")}
+		must[*fsop.WriteResult](w, alice, write)
 		_, _, description := w.fs.Effects(true)
-		c.Apply(&Op{Args: write}, description, func(uint64) Taking { return Take }, func(uint64) {})
+		c.Apply(&fsop.Op{Args: write}, description, func(uint64) Taking { return Take }, func(uint64) {})
 		wantAnswers("after a write and")
 	}
 }
@@ -198,8 +198,8 @@ func (w *world) salvaged(lost []byte) *world {
 	if err != nil || !rebuilt {
 		w.Fatalf("rebuilt: %v, %v", rebuilt, err)
 	}
-	kit.Must(w, fs.Refound(Config{Rules: RulesNewest}, func(id FrontEnd) FrontEnd { return id }))
-	fs.RenewComputableHandles(Seed{2})
+	kit.Must(w, fs.Refound(Config{Rules: fsop.RulesNewest}, func(id fsop.FrontEnd) fsop.FrontEnd { return id }))
+	fs.RenewComputableHandles(fsop.Seed{2})
 	return &world{TB: w.TB, fs: fs, now: w.now}
 }
 
@@ -213,20 +213,20 @@ func TestSalvageBringsNoComputableHandleBack(t *testing.T) {
 	}
 
 	headless := w.salvaged(layout.InodeKey(0).Append(nil)) // which has lost the seed, too
-	headless.refuses(bob, ESTALE, &GetAttr{Object: Handle{Ino: file.Ino, Gen: layout.Generation(new(Seed), file.Ino)}})
+	headless.refuses(bob, fsop.ESTALE, &fsop.GetAttr{Object: fsop.Handle{Ino: file.Ino, Gen: layout.Generation(new(fsop.Seed), file.Ino)}})
 	headless.wantRenewed()
 }
 
 // Any first state derives the generations of its exports from the seed.
 func TestAStateThatBeganLaterNeedsNoRenewal(t *testing.T) {
-	for rules := fsop.RulesData; rules <= RulesNewest; rules++ {
-		w := newWorld(t, Config{Rules: rules, Signed: hashSigned, Exports: []Export{{Path: "/"}, {Path: "/a/b"}}})
-		w.connection(1, 1, 1).call("10.0.0.1", 1, &Create{Dir: w.root(), Name: "file"})
+	for rules := fsop.RulesData; rules <= fsop.RulesNewest; rules++ {
+		w := newWorld(t, Config{Rules: rules, Signed: hashSigned, Exports: []fsop.Export{{Path: "/"}, {Path: "/a/b"}}})
+		w.connection(1, 1, 1).call("10.0.0.1", 1, &fsop.Create{Dir: w.root(), Name: "file"})
 		w.walkTo(superuser, w.root(), "file")
-		touch := SetAttrs{Atime: fsop.SetTime{How: fsop.TimeServer}}
+		touch := fsop.SetAttrs{Atime: fsop.SetTime{How: fsop.TimeServer}}
 		w.now += fsop.Day
-		must[*SetAttrResult](w, superuser, &SetAttr{Object: w.walkTo(superuser, w.root(), "a/b"), Set: touch})
-		w.fs.Raise(RulesNewest)
+		must[*fsop.SetAttrResult](w, superuser, &fsop.SetAttr{Object: w.walkTo(superuser, w.root(), "a/b"), Set: touch})
+		w.fs.Raise(fsop.RulesNewest)
 		before := w.fs.Root()
 		w.fs.RenewComputableHandles(renewalKey)
 		if w.fs.Root() != before || w.needsRenewal() {
@@ -244,10 +244,10 @@ func TestOldFilesAreFoundBehindRestoredDirectories(t *testing.T) {
 		w.mkdir(alice, w.root(), name, 0o755)
 	}
 	w.create(alice, w.root(), "file", 0o644)
-	w.fs.Raise(RulesNewest)
+	w.fs.Raise(fsop.RulesNewest)
 	w.takeSnapshot("s")
 	for _, name := range names {
-		must[*RemoveResult](w, alice, &Rmdir{Dir: w.root(), Name: name})
+		must[*fsop.RemoveResult](w, alice, &fsop.Rmdir{Dir: w.root(), Name: name})
 	}
 	w.restore("s", "/", "undo")
 	w.deleteSnapshots("s", "undo")

@@ -9,18 +9,18 @@ import (
 func TestAMarkedAddressCountsAsTheOwnHostFromItsLevelOn(t *testing.T) {
 	const own, other = "10.0.0.1", "10.0.0.2"
 	for _, tc := range []struct {
-		level   Rules
+		level   fsop.Rules
 		machine string
-		want    Status
+		want    fsop.Status
 	}{
-		{fsop.RulesClosed, "127.0.0.1", OK},
-		{fsop.RulesClosed, fsop.MarkOwnHost(own), OK},
-		{fsop.RulesClosed, own, EACCES},
-		{fsop.RulesClosed, other, EACCES},
-		{fsop.RulesClosed - 1, fsop.MarkOwnHost(own), EACCES}, // as release 0.11 answers
+		{fsop.RulesClosed, "127.0.0.1", fsop.OK},
+		{fsop.RulesClosed, fsop.MarkOwnHost(own), fsop.OK},
+		{fsop.RulesClosed, own, fsop.EACCES},
+		{fsop.RulesClosed, other, fsop.EACCES},
+		{fsop.RulesClosed - 1, fsop.MarkOwnHost(own), fsop.EACCES}, // as release 0.11 answers
 	} {
-		w := newWorld(t, Config{Rules: tc.level, Exports: []Export{{Path: "/", Machines: fsop.OwnHost()}}})
-		if got := w.as(FirstGateway, tc.machine, superuser, &Resolve{Path: "/"}).Code(); got != tc.want {
+		w := newWorld(t, Config{Rules: tc.level, Exports: []fsop.Export{{Path: "/", Machines: fsop.OwnHost()}}})
+		if got := w.as(fsop.FirstGateway, tc.machine, superuser, &fsop.Resolve{Path: "/"}).Code(); got != tc.want {
 			t.Errorf("level %d, from %s: status %d, want %d", tc.level, tc.machine, got, tc.want)
 		}
 	}
@@ -30,23 +30,23 @@ func TestAMarkedAddressCountsAsTheOwnHostFromItsLevelOn(t *testing.T) {
 func TestTheMarkIsNoPartOfAHostsName(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	f := w.create(superuser, w.root(), "f", 0o666)
-	lock := &Lock{Object: f, Owner: LockOwner{Client: LockClient{Name: "desk"}, SVID: 1}, Range: LockRange{Length: 1}, Exclusive: true}
+	lock := &fsop.Lock{Object: f, Owner: fsop.LockOwner{Client: fsop.LockClient{Name: "desk"}, SVID: 1}, Range: fsop.LockRange{Length: 1}, Exclusive: true}
 	for _, machine := range []string{"10.0.0.1", fsop.MarkOwnHost("10.0.0.1")} {
-		if r := w.as(FirstGateway, machine, superuser, lock).(*LockResult); r.Status != OK {
+		if r := w.as(fsop.FirstGateway, machine, superuser, lock).(*fsop.LockResult); r.Status != fsop.OK {
 			t.Errorf("from %s, the holder is refused its own lock: %+v", machine, r)
 		}
 	}
-	if r := w.as(FirstGateway, "10.0.0.2", superuser, lock); r.Code() == OK {
+	if r := w.as(fsop.FirstGateway, "10.0.0.2", superuser, lock); r.Code() == fsop.OK {
 		t.Error("another host gets the lock, too")
 	}
 }
 
 // Such a command comes from the program of an earlier release.
 func TestACommandWithoutMachinesOpensNothing(t *testing.T) {
-	for level, want := range map[Rules]Status{fsop.RulesClosed - 1: OK, fsop.RulesClosed: EACCES} {
+	for level, want := range map[fsop.Rules]fsop.Status{fsop.RulesClosed - 1: fsop.OK, fsop.RulesClosed: fsop.EACCES} {
 		w := newSnapshotWorld(t, Config{Rules: level})
-		w.setExports([]Export{{Path: "/"}})
-		if got := w.as(FirstGateway, "10.0.0.2", superuser, &Resolve{Path: "/"}).Code(); got != want {
+		w.setExports([]fsop.Export{{Path: "/"}})
+		if got := w.as(fsop.FirstGateway, "10.0.0.2", superuser, &fsop.Resolve{Path: "/"}).Code(); got != want {
 			t.Errorf("level %d: another host gets status %d, want %d", level, got, want)
 		}
 	}

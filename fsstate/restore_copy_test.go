@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"bfsd/internal/core/fsop"
 )
 
 // The snapshot comes between a story's two parts. The copy of /d/e is /open/old, unless the story names another.
@@ -41,7 +43,7 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 			w := newSnapshotWorld(t, Config{})
 			w.sh(teamFiles + ";" + c.before + "; snapshot s;" + c.after)
 			to := cmp.Or(c.to, "/open/old")
-			w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d/e", To: to, Undo: "undo"}})
+			w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d/e", To: to, Undo: "undo"}})
 			w.keepUp()
 			if got := strings.ReplaceAll(strings.Join(w.restoreNotes("s"), " "), "closed ", ""); got != c.closed || w.restoreProgress().Skipped > 0 {
 				t.Errorf("the restore has closed %q, want %q: %+v", got, c.closed, w.restoreProgress())
@@ -54,7 +56,7 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 				if copied.Mode != old.Mode || copied.UID != old.UID || copied.Mtime != old.Mtime {
 					t.Errorf("%s has %+v, want %+v", to+below, copied, old)
 				}
-				for _, u := range []Cred{alice, bob, carol} {
+				for _, u := range []fsop.Cred{alice, bob, carol} {
 					if u.UID != old.UID && w.mayRead(u, to+below) && !w.mayRead(u, "/.snapshot/s/d/e"+below) {
 						t.Errorf("user %d reads %s, but not its source", u.UID, to+below)
 					}
@@ -67,7 +69,7 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 func TestACopyOfOneFileIsNoMoreOpenThanItsSource(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; ln /d/e/f /private/f; chmod 700 /d; snapshot s; chmod 755 /d")
-	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d/e/f", To: "/open/f", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d/e/f", To: "/open/f", Undo: "undo"}})
 	w.keepUp()
 	if w.mayRead(bob, "/open/f") || !w.mayRead(alice, "/open/f") {
 		t.Errorf("the copy has %+v", w.attr(w.at("/open/f")))

@@ -28,19 +28,19 @@ func TestARestoreKeepsAndNamesWhatUsersChangeMeanwhile(t *testing.T) {
 		{"write /d/e/x; rm /d/e/x", "chmod 700 /d/e", "kept /d/e"},
 		{"write /d/e/x; rm /d/e/x", "write /d/e/new; write /open/new", ""},
 	} {
-		for _, level := range []Rules{fsop.RulesToday - 1, RulesNewest} { // the first rises after the restore has begun
+		for _, level := range []fsop.Rules{fsop.RulesToday - 1, fsop.RulesNewest} { // the first rises after the restore has begun
 			t.Run(fmt.Sprint(c.damage, "|", c.meanwhile, "|", level), func(t *testing.T) {
 				w := newSnapshotWorld(t, Config{Rules: level})
 				w.sh(teamFiles + "; snapshot s;" + c.damage)
-				w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
-				w.fs.Raise(RulesNewest)
+				w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
+				w.fs.Raise(fsop.RulesNewest)
 				w.sh(c.meanwhile)
 				before := w.tree("/")
 				w.keepUp()
 				after := w.tree("/")
 				for p, a := range before {
 					a.Mtime, a.Ctime, a.Size, a.Used, a.Nlink = after[p].Mtime, after[p].Ctime, after[p].Size, after[p].Used, after[p].Nlink
-					if a != after[p] || (a.Type == TypeRegular && before[p] != after[p]) {
+					if a != after[p] || (a.Type == fsop.TypeRegular && before[p] != after[p]) {
 						t.Errorf("%s was %+v, and is %+v", p, before[p], after[p])
 					}
 				}
@@ -58,7 +58,7 @@ func TestARestoreKeepsAndNamesWhatUsersChangeMeanwhile(t *testing.T) {
 func TestAFileThatIsChangedAndRemovedDuringARestoreReturnsWhole(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; snapshot s")
-	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
 	w.sh("write /d/e/f; rm /d/e/f")
 	w.keepUp()
 	if got, want := w.read(w.at("/d/e/f"), 0, 99), w.read(w.at("/.snapshot/s/d/e/f"), 0, 99); got != want {
@@ -69,7 +69,7 @@ func TestAFileThatIsChangedAndRemovedDuringARestoreReturnsWhole(t *testing.T) {
 func TestARestoreNamesACopyWhoseDirectoryHasGone(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; snapshot s")
-	w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/d", To: "/open/copy", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", To: "/open/copy", Undo: "undo"}})
 	w.sh("rmdir /open")
 	w.keepUp()
 	if got := w.restoreNotes("s"); !slices.Equal(got, []string{"missing /d"}) {
@@ -89,15 +89,15 @@ func TestARestoreRefusesTheWritesThatItWouldLose(t *testing.T) {
 	refused := 0
 	w.restoreInSteps("/", func(int) {
 		if w.attr(large).Mode == 0 {
-			w.refuses(superuser, EACCES, &Write{Object: large, Data: []byte("root")})
+			w.refuses(superuser, fsop.EACCES, &fsop.Write{Object: large, Data: []byte("root")})
 			w.sh(fmt.Sprintf("ln /large /link%d", refused)) // it must not stop the restore half way
 			refused++
 		}
 	})
-	if refused == 0 || w.attr(large).Mode != 0o644 || w.read(large, 3*IOMax-1, 1) != "a" {
+	if refused == 0 || w.attr(large).Mode != 0o644 || w.read(large, 3*fsop.IOMax-1, 1) != "a" {
 		t.Errorf("after %d refusals the file has %+v", refused, w.attr(large))
 	}
-	w.refuses(superuser, EACCES, &Write{Object: log.Removed(), Offset: 4, Data: []byte("more")})
+	w.refuses(superuser, fsop.EACCES, &fsop.Write{Object: log.Removed(), Offset: 4, Data: []byte("more")})
 	if got := w.read(log.Removed(), 0, 9); got != "line" {
 		t.Errorf("a program that has the removed file open reads %q", got)
 	}
@@ -119,7 +119,7 @@ func TestAFolderThatMovesDuringARestoreGetsItsFilesBack(t *testing.T) {
 	steps := w.restoreInSteps("/top", func(int) {})
 	for folder := range folders {
 		name := fmt.Sprint(folder)
-		for _, change := range []Args{&Rename{FromDir: top, FromName: name, ToDir: archive, ToName: name}, &Rmdir{Dir: top, Name: name}} {
+		for _, change := range []fsop.Args{&fsop.Rename{FromDir: top, FromName: name, ToDir: archive, ToName: name}, &fsop.Rmdir{Dir: top, Name: name}} {
 			for moment := range steps {
 				w.fs.Rollback(attacked)
 				w.restoreInSteps("/top", func(step int) {
@@ -128,7 +128,7 @@ func TestAFolderThatMovesDuringARestoreGetsItsFilesBack(t *testing.T) {
 					}
 				})
 				isWhole := func(at string) bool {
-					return w.at(at) != Handle{} && len(slices.DeleteFunc(w.names(alice, w.at(at)), func(n string) bool { return strings.Contains(n, ".") })) == inFolder
+					return w.at(at) != fsop.Handle{} && len(slices.DeleteFunc(w.names(alice, w.at(at)), func(n string) bool { return strings.Contains(n, ".") })) == inFolder
 				}
 				if !isWhole("/top/"+name) && !isWhole("/archive/"+name) && !slices.Contains(w.restoreNotes("s"), "missing /top/"+name) {
 					t.Fatalf("%T of folder %d before step %d of %d: files are missing after %+v", change, folder, moment, steps, w.restoreProgress())

@@ -38,7 +38,7 @@ func TestUsersLoseAndPublishNothingBesideRestores(t *testing.T) {
 	}
 }
 
-var officeUsers = []Cred{alice, bob, carol}
+var officeUsers = []fsop.Cred{alice, bob, carol}
 
 type office struct {
 	*world
@@ -47,15 +47,15 @@ type office struct {
 	story     []string
 	serial    int
 	snapshots []string
-	past      map[string]map[string]Attr // the live files when each snapshot was taken
+	past      map[string]map[string]fsop.Attr // the live files when each snapshot was taken
 
-	written map[string]bool   // the words that must be found after the running restore
-	open    []Handle          // files that programs have open
-	dropped map[uint64]bool   // inodes that users have removed
-	forked  map[string]bool   // documents that a restore or a hard link has given a second life
-	shut    map[string][]Cred // removed documents, with the users whom their own mode refused
-	current string            // the file that was chosen last
-	target  string            // of the running restore, if it makes a copy
+	written map[string]bool        // the words that must be found after the running restore
+	open    []fsop.Handle          // files that programs have open
+	dropped map[uint64]bool        // inodes that users have removed
+	forked  map[string]bool        // documents that a restore or a hard link has given a second life
+	shut    map[string][]fsop.Cred // removed documents, with the users whom their own mode refused
+	current string                 // the file that was chosen last
+	target  string                 // of the running restore, if it makes a copy
 }
 
 func oneIn[T any](o *office, of ...T) T { return of[o.IntN(len(of))] }
@@ -74,22 +74,22 @@ func (o *office) word() string {
 	return fmt.Sprintf("w%d ", o.serial)
 }
 
-func handleIn(a Attr) Handle { return Handle{Ino: a.Ino, Gen: a.Gen} }
+func handleIn(a fsop.Attr) fsop.Handle { return fsop.Handle{Ino: a.Ino, Gen: a.Gen} }
 
 // words returns those of a file. Large ones are padded with zeros.
-func (o *office) words(h Handle) []string {
-	r := o.do(superuser, &Read{Object: h, Count: 2000}).(*ReadResult)
+func (o *office) words(h fsop.Handle) []string {
+	r := o.do(superuser, &fsop.Read{Object: h, Count: 2000}).(*fsop.ReadResult)
 	return strings.Fields(strings.TrimRight(string(r.Data), "\x00"))
 }
 
-func (o *office) document(h Handle) string { return append(o.words(h), "")[0] }
+func (o *office) document(h fsop.Handle) string { return append(o.words(h), "")[0] }
 
 func (o *office) run() {
-	o.written, o.dropped, o.forked, o.shut = map[string]bool{}, map[uint64]bool{}, map[string]bool{}, map[string][]Cred{}
-	o.past = map[string]map[string]Attr{}
+	o.written, o.dropped, o.forked, o.shut = map[string]bool{}, map[uint64]bool{}, map[string]bool{}, map[string][]fsop.Cred{}
+	o.past = map[string]map[string]fsop.Attr{}
 	o.sh("mkdir /a; mkdir /b")
 	for range 40 {
-		o.make(oneIn(o, o.places()[TypeDirectory]...))
+		o.make(oneIn(o, o.places()[fsop.TypeDirectory]...))
 	}
 	for range 12 {
 		name := strings.TrimSpace(o.word())
@@ -113,8 +113,8 @@ func (o *office) run() {
 }
 
 // places returns the paths of all objects by type, outside a copy that is being made.
-func (o *office) places() map[FileType][]string {
-	places, all := map[FileType][]string{}, o.tree("/")
+func (o *office) places() map[fsop.FileType][]string {
+	places, all := map[fsop.FileType][]string{}, o.tree("/")
 	for _, p := range slices.Sorted(maps.Keys(all)) {
 		if o.target == "" || !wideWithin(p, o.target) {
 			places[all[p].Type] = append(places[all[p].Type], p)
@@ -123,20 +123,20 @@ func (o *office) places() map[FileType][]string {
 	return places
 }
 
-func (o *office) rights(kind FileType) SetAttrs {
+func (o *office) rights(kind fsop.FileType) fsop.SetAttrs {
 	owner := oneIn(o, officeUsers...)
 	mode := oneIn[uint32](o, 0o644, 0o644, 0o644, 0o640, 0o600)
-	if kind == TypeDirectory {
+	if kind == fsop.TypeDirectory {
 		mode = oneIn[uint32](o, 0o755, 0o755, 0o755, 0o755, 0o750, 0o711, 0o700)
 	}
-	return SetAttrs{Mode: &mode, UID: &owner.UID, GID: &owner.GID}
+	return fsop.SetAttrs{Mode: &mode, UID: &owner.UID, GID: &owner.GID}
 }
 
 func (o *office) make(dir string) {
 	name := strings.TrimSpace(o.word())
 	if o.IntN(4) == 0 {
 		o.tell("mkdir", dir, name)
-		o.do(superuser, &Mkdir{Dir: o.at(dir), Name: name, Set: o.rights(TypeDirectory)})
+		o.do(superuser, &fsop.Mkdir{Dir: o.at(dir), Name: name, Set: o.rights(fsop.TypeDirectory)})
 		return
 	}
 	o.makeFile(dir, name)
@@ -144,16 +144,16 @@ func (o *office) make(dir string) {
 
 func (o *office) makeFile(dir, name string) {
 	o.tell("create", dir, name)
-	if r := o.do(superuser, &Create{Dir: o.at(dir), Name: name, Set: o.rights(TypeRegular)}).(*CreateResult); r.Status == OK {
+	if r := o.do(superuser, &fsop.Create{Dir: o.at(dir), Name: name, Set: o.rights(fsop.TypeRegular)}).(*fsop.CreateResult); r.Status == fsop.OK {
 		o.append(r.Object)
 		o.open = append(o.open, r.Object)
 	}
 }
 
 // append adds a word. Now and then it also changes so many pages that a restore takes several steps.
-func (o *office) append(h Handle) {
+func (o *office) append(h fsop.Handle) {
 	word := o.word()
-	if o.do(superuser, &Write{Object: h, Offset: uint64(len(strings.Join(append(o.words(h), ""), " "))), Data: []byte(word)}).Code() != OK {
+	if o.do(superuser, &fsop.Write{Object: h, Offset: uint64(len(strings.Join(append(o.words(h), ""), " "))), Data: []byte(word)}).Code() != fsop.OK {
 		return
 	}
 	o.written[strings.TrimSpace(word)] = true
@@ -161,24 +161,24 @@ func (o *office) append(h Handle) {
 		o.counts["writes beside a restore"]++
 	}
 	if o.IntN(15) == 0 {
-		o.do(superuser, &Write{Object: h, Offset: PageSize, Data: slices.Repeat([]byte{byte(o.serial)}, 70*PageSize)})
+		o.do(superuser, &fsop.Write{Object: h, Offset: fsop.PageSize, Data: slices.Repeat([]byte{byte(o.serial)}, 70*fsop.PageSize)})
 	}
 }
 
 func (o *office) rename(from, to string) bool {
-	return o.do(superuser, &Rename{FromDir: o.at(path.Dir(from)), FromName: path.Base(from), ToDir: o.at(path.Dir(to)), ToName: path.Base(to)}).Code() == OK
+	return o.do(superuser, &fsop.Rename{FromDir: o.at(path.Dir(from)), FromName: path.Base(from), ToDir: o.at(path.Dir(to)), ToName: path.Base(to)}).Code() == fsop.OK
 }
 
 func (o *office) change() {
 	places := o.places()
-	if places[TypeRegular] == nil || places[TypeDirectory] == nil { // a restore has removed all
+	if places[fsop.TypeRegular] == nil || places[fsop.TypeDirectory] == nil { // a restore has removed all
 		return
 	}
-	if !slices.Contains(places[TypeRegular], o.current) || o.IntN(3) > 0 { // users often stay with one file
-		o.current = oneIn(o, places[TypeRegular]...)
+	if !slices.Contains(places[fsop.TypeRegular], o.current) || o.IntN(3) > 0 { // users often stay with one file
+		o.current = oneIn(o, places[fsop.TypeRegular]...)
 	}
-	file, dir := o.current, oneIn(o, places[TypeDirectory]...)
-	object := oneIn(o, file, file, oneIn(o, places[TypeDirectory]...))
+	file, dir := o.current, oneIn(o, places[fsop.TypeDirectory]...)
+	object := oneIn(o, file, file, oneIn(o, places[fsop.TypeDirectory]...))
 	h := o.at(file)
 	if o.attr(h).Mode == 0 || (o.target != "" && wideWithin(o.target, object)) {
 		return // it is half restored, or the copy would move
@@ -201,16 +201,16 @@ func (o *office) change() {
 		}
 	case n < 17:
 		set := o.rights(o.attr(o.at(object)).Type)
-		set = oneIn(o, SetAttrs{Mode: set.Mode}, SetAttrs{Mode: set.Mode}, set, SetAttrs{ACL: aclOf(*set.Mode, macl{whoUser(*set.UID): 0, whoGroup: 5})})
-		o.do(superuser, &SetAttr{Object: o.at(object), Set: set})
+		set = oneIn(o, fsop.SetAttrs{Mode: set.Mode}, fsop.SetAttrs{Mode: set.Mode}, set, fsop.SetAttrs{ACL: aclOf(*set.Mode, macl{whoUser(*set.UID): 0, whoGroup: 5})})
+		o.do(superuser, &fsop.SetAttr{Object: o.at(object), Set: set})
 		o.tell("chmod", object, fmt.Sprintf("%o", o.attr(o.at(object)).Mode), o.attr(o.at(object)).UID, set.ACL)
 	case n < 18:
 		o.tell("ln", file, dir)
 		o.forked[o.document(h)] = true
-		o.do(superuser, &Link{Object: h, Dir: o.at(dir), Name: strings.TrimSpace(o.word())})
+		o.do(superuser, &fsop.Link{Object: h, Dir: o.at(dir), Name: strings.TrimSpace(o.word())})
 	default:
 		o.remove(file)
-		o.do(superuser, &Rmdir{Dir: o.at(path.Dir(path.Dir(file))), Name: path.Base(path.Dir(file))})
+		o.do(superuser, &fsop.Rmdir{Dir: o.at(path.Dir(path.Dir(file))), Name: path.Base(path.Dir(file))})
 	}
 }
 
@@ -218,7 +218,7 @@ func (o *office) change() {
 func (o *office) appendToOpenFile() {
 	h := oneIn(o, o.open...)
 	o.tell("append to the open", h.Ino)
-	if o.do(superuser, &GetAttr{Object: h}).Code() == OK {
+	if o.do(superuser, &fsop.GetAttr{Object: h}).Code() == fsop.OK {
 		o.append(h)
 	} else if !o.dropped[h.Ino] {
 		o.append(h.Removed())
@@ -229,7 +229,7 @@ func (o *office) appendToOpenFile() {
 func (o *office) save(file string) {
 	old, dir := o.attr(o.at(file)), o.at(path.Dir(file))
 	text, name := strings.Join(append(o.words(o.at(file)), ""), " "), path.Base(file)+".new"
-	set := SetAttrs{Mode: &old.Mode, UID: &old.UID, GID: &old.GID}
+	set := fsop.SetAttrs{Mode: &old.Mode, UID: &old.UID, GID: &old.GID}
 	if lists := must[*fsop.GetACLResult](o.world, superuser, &fsop.GetACL{Object: o.at(file)}).ACLs; lists.Access.Extended() {
 		set.ACL = &lists.Access
 	}
@@ -239,12 +239,12 @@ func (o *office) save(file string) {
 		o.rename(file, file+"~")
 		name = path.Base(file)
 	}
-	h := must[*CreateResult](o.world, superuser, &Create{Dir: dir, Name: name, Set: set}).Object
+	h := must[*fsop.CreateResult](o.world, superuser, &fsop.Create{Dir: dir, Name: name, Set: set}).Object
 	o.write(superuser, h, 0, text)
 	o.append(h)
 	o.open, o.dropped[old.Ino] = append(o.open, h), true
 	if movesAside {
-		o.do(superuser, &Remove{Dir: dir, Name: name + "~"})
+		o.do(superuser, &fsop.Remove{Dir: dir, Name: name + "~"})
 	} else {
 		o.rename(file+".new", file)
 	}
@@ -257,20 +257,20 @@ func (o *office) remove(file string) {
 		delete(o.written, word)
 	}
 	o.dropped[h.Ino] = true
-	o.shut[o.document(h)] = slices.DeleteFunc(slices.Clone(officeUsers), func(u Cred) bool { return o.do(u, &Read{Object: h}).Code() == OK })
-	o.do(superuser, &Remove{Dir: o.at(path.Dir(file)), Name: path.Base(file)})
+	o.shut[o.document(h)] = slices.DeleteFunc(slices.Clone(officeUsers), func(u fsop.Cred) bool { return o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK })
+	o.do(superuser, &fsop.Remove{Dir: o.at(path.Dir(file)), Name: path.Base(file)})
 }
 
 func (o *office) restoreBesideUsers() {
-	order := RestoreOrder{Snapshot: oneIn(o, o.snapshots...), Undo: strings.TrimSpace(o.word())}
+	order := fsop.RestoreOrder{Snapshot: oneIn(o, o.snapshots...), Undo: strings.TrimSpace(o.word())}
 	source := "/.snapshot/" + order.Snapshot
 	some := oneIn(o, slices.Sorted(maps.Keys(o.past[order.Snapshot]))...)
 	order.Path, o.past[order.Undo] = oneIn(o, "/", some, path.Dir(some)), o.tree("/")
 	if o.IntN(2) == 0 && len(o.past[order.Undo]) < 70 {
-		order.To = path.Join(oneIn(o, o.places()[TypeDirectory]...), "copy"+order.Undo)
+		order.To = path.Join(oneIn(o, o.places()[fsop.TypeDirectory]...), "copy"+order.Undo)
 	}
 	o.tell("restore", order)
-	if o.do(superuser, signedSnapshotCommand(o.fs, SnapshotCommand{Restore: &order})).Code() != OK {
+	if o.do(superuser, signedSnapshotCommand(o.fs, fsop.SnapshotCommand{Restore: &order})).Code() != fsop.OK {
 		return
 	}
 	o.snapshots, o.target = append(o.snapshots, order.Undo), order.To
@@ -280,7 +280,7 @@ func (o *office) restoreBesideUsers() {
 			o.change()
 		}
 		o.tell("step")
-		o.fs.Apply(&Op{Args: &Upkeep{}}, o.now) // at the same time, so the step is short
+		o.fs.Apply(&fsop.Op{Args: &fsop.Upkeep{}}, o.now) // at the same time, so the step is short
 		if order.To != "" {
 			o.checkCopies(path.Join(source, order.Path), checked)
 		}
@@ -293,10 +293,10 @@ func (o *office) restoreBesideUsers() {
 }
 
 // noteForks ends the tracing of the documents that a restore may have doubled, or replaced by an older file.
-func (o *office) noteForks(source string, order RestoreOrder) {
+func (o *office) noteForks(source string, order fsop.RestoreOrder) {
 	for _, top := range []string{source, "/.snapshot/" + order.Undo} {
 		for p, a := range o.tree(top) {
-			if a.Type == TypeRegular && wideWithin(p, order.Path) {
+			if a.Type == fsop.TypeRegular && wideWithin(p, order.Path) {
 				o.forked[o.document(handleIn(a))] = true
 			}
 		}
@@ -325,15 +325,15 @@ func (o *office) checkWrites(undo string) {
 
 // checkCopies is rule 2 for the files that the last step has finished. checkSnapshots vouches for their sources.
 func (o *office) checkCopies(source string, checked map[string]bool) {
-	if o.at(o.target) == (Handle{}) {
+	if o.at(o.target) == (fsop.Handle{}) {
 		return
 	}
-	copies := map[string]Attr{"": o.attr(o.at(o.target))}
-	if copies[""].Type == TypeDirectory {
+	copies := map[string]fsop.Attr{"": o.attr(o.at(o.target))}
+	if copies[""].Type == fsop.TypeDirectory {
 		copies = o.tree(o.target)
 	}
 	for p, a := range copies {
-		if checked[p] || a.Type != TypeRegular || a.Mode == 0 {
+		if checked[p] || a.Type != fsop.TypeRegular || a.Mode == 0 {
 			continue
 		}
 		checked[p] = true
@@ -348,16 +348,16 @@ func (o *office) checkCopies(source string, checked map[string]bool) {
 
 // checkSnapshots is rule 2. It also demands that nobody has lost more than that.
 func (o *office) checkSnapshots() {
-	byInode, byDocument := map[Handle][]string{}, map[string][]string{}
+	byInode, byDocument := map[fsop.Handle][]string{}, map[string][]string{}
 	for p, a := range o.tree("/") {
-		if a.Type == TypeRegular {
+		if a.Type == fsop.TypeRegular {
 			byInode[handleIn(a)] = append(byInode[handleIn(a)], p)
 			byDocument[o.document(handleIn(a))] = append(byDocument[o.document(handleIn(a))], p)
 		}
 	}
 	for _, name := range o.snapshots {
 		for p, a := range o.tree("/.snapshot/" + name) {
-			if a.Type != TypeRegular {
+			if a.Type != fsop.TypeRegular {
 				continue
 			}
 			doc, same := o.document(handleIn(a)), byInode[handleIn(o.past[name][p])]
@@ -369,11 +369,11 @@ func (o *office) checkSnapshots() {
 }
 
 // checkReader judges one user of an old file. same are the live names of its inode, and today those of its document.
-func (o *office) checkReader(u Cred, old string, a Attr, same, today []string, doc string) {
+func (o *office) checkReader(u fsop.Cred, old string, a fsop.Attr, same, today []string, doc string) {
 	readsAny := func(paths []string) bool {
 		return slices.ContainsFunc(paths, func(p string) bool {
 			h, ok := o.reach(u, p)
-			return ok && o.do(u, &Read{Object: h}).Code() == OK
+			return ok && o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK
 		})
 	}
 	h, reached := o.reach(u, old)
@@ -384,9 +384,9 @@ func (o *office) checkReader(u Cred, old string, a Attr, same, today []string, d
 		}
 		return
 	}
-	reads := o.do(u, &Read{Object: h}).Code() == OK
+	reads := o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK
 	var couldThen, closed bool
-	o.byOldRules(func() { couldThen = o.do(u, &Read{Object: h}).Code() == OK })
+	o.byOldRules(func() { couldThen = o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK })
 	switch {
 	case same != nil:
 		closed = !readsAny(same)
@@ -394,7 +394,7 @@ func (o *office) checkReader(u Cred, old string, a Attr, same, today []string, d
 	case today != nil:
 		closed = !readsAny(today)
 	default:
-		closed = slices.ContainsFunc(o.shut[doc], func(c Cred) bool { return c.UID == u.UID })
+		closed = slices.ContainsFunc(o.shut[doc], func(c fsop.Cred) bool { return c.UID == u.UID })
 	}
 	switch exempt := u.UID == a.UID; {
 	case reads && !couldThen:
@@ -416,5 +416,5 @@ func (o *office) checkReader(u Cred, old string, a Attr, same, today []string, d
 func (o *office) byOldRules(read func()) {
 	o.fs.state.Rules = fsop.RulesToday - 1
 	read()
-	o.fs.state.Rules = RulesNewest
+	o.fs.state.Rules = fsop.RulesNewest
 }

@@ -13,20 +13,20 @@ func TestOnlyACallOfALaterRunIsExecutedAgain(t *testing.T) {
 		rules       fsop.Rules
 		series, run byte
 		client      string
-		want        Status
+		want        fsop.Status
 	}{
-		"a later run":            {fsop.RulesRuns, 1, 6, "", EEXIST},
-		"the same run":           {fsop.RulesRuns, 1, 5, "", OK},
-		"an earlier run":         {fsop.RulesRuns, 1, 4, "", OK},
-		"another front end":      {fsop.RulesRuns, 2, 6, "", OK},
-		"a session":              {fsop.RulesRuns, 1, 6, LockLeased + "a", OK},
-		"an older feature level": {fsop.RulesRuns - 1, 1, 6, "", OK},
+		"a later run":            {fsop.RulesRuns, 1, 6, "", fsop.EEXIST},
+		"the same run":           {fsop.RulesRuns, 1, 5, "", fsop.OK},
+		"an earlier run":         {fsop.RulesRuns, 1, 4, "", fsop.OK},
+		"another front end":      {fsop.RulesRuns, 2, 6, "", fsop.OK},
+		"a session":              {fsop.RulesRuns, 1, 6, fsop.LockLeased + "a", fsop.OK},
+		"an older feature level": {fsop.RulesRuns - 1, 1, 6, "", fsop.OK},
 	} {
 		w := newWorld(t, Config{Rules: tc.rules})
 		first, again := w.connection(1, 1, 1), w.connection(2, 2, 1)
 		first.Conn[seriesAt], first.Conn[runAt], first.Client.Name = 1, 5, tc.client
 		again.Conn[seriesAt], again.Conn[runAt], again.Client.Name = tc.series, tc.run, tc.client
-		mkdir := &Mkdir{Dir: w.root(), Name: "d"}
+		mkdir := &fsop.Mkdir{Dir: w.root(), Name: "d"}
 		first.call("m", 1, mkdir)
 		if got := again.call("m", 1, mkdir).Code(); got != tc.want {
 			t.Errorf("%s: %v, want %v", name, got, tc.want)

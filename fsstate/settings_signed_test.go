@@ -12,15 +12,15 @@ import (
 
 const noon = 1_800_000_000 * fsop.Second
 
-func heirOf(id FrontEnd, begun Time) Member {
+func heirOf(id fsop.FrontEnd, begun fsop.Time) fsop.Member {
 	return rescueAs(fsop.FirstRescuer+id, fsop.HeirName(begun))
 }
 
 // voteAt gives some replicas a file, and returns the last status.
-func voteAt(t *testing.T, fs *FS, now Time, file Configuration, replicas ...FrontEnd) (last Status) {
+func voteAt(t *testing.T, fs *FS, now fsop.Time, file fsop.Configuration, replicas ...fsop.FrontEnd) (last fsop.Status) {
 	t.Helper()
 	for _, via := range replicas {
-		r, err := DecodeResult(KindVoteSettings, fs.ExecuteFrom(via, EncodeOp(&Op{Args: &VoteSettings{Configuration: file}}), now))
+		r, err := fsop.DecodeResult(fsop.KindVoteSettings, fs.ExecuteFrom(via, fsop.EncodeOp(&fsop.Op{Args: &fsop.VoteSettings{Configuration: file}}), now))
 		kit.Must(t, err)
 		wantSound(t, fs.Snapshot())
 		last = r.Code()
@@ -28,30 +28,30 @@ func voteAt(t *testing.T, fs *FS, now Time, file Configuration, replicas ...Fron
 	return last
 }
 
-func wantMembers(t *testing.T, fs *FS, want ...Member) {
+func wantMembers(t *testing.T, fs *FS, want ...fsop.Member) {
 	t.Helper()
 	if diff := cmp.Diff(want, reloaded(t, fs).Settings().Members); diff != "" {
 		t.Errorf("the members (-want +got):\n%s", diff)
 	}
 }
 
-func mustOrder(t *testing.T, fs *FS, key string, o SettingsOrder) {
+func mustOrder(t *testing.T, fs *FS, key string, o fsop.SettingsOrder) {
 	t.Helper()
 	o.Replaces = fs.Settings().Version
-	if r := orderSettings(t, fs, key, &o); r.Status != OK {
+	if r := orderSettings(t, fs, key, &o); r.Status != fsop.OK {
 		t.Fatalf("%+v: %+v", o, r)
 	}
 }
 
 func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
-	deleted := Member{ID: 101, Name: "deleted", Key: []byte("k101")}
-	laptop := Member{ID: 104, Name: "laptop", Key: []byte("k104")}
-	edited := func(m Member, edit func(*Member)) Member {
+	deleted := fsop.Member{ID: 101, Name: "deleted", Key: []byte("k101")}
+	laptop := fsop.Member{ID: 104, Name: "laptop", Key: []byte("k104")}
+	edited := func(m fsop.Member, edit func(*fsop.Member)) fsop.Member {
 		edit(&m)
 		return m
 	}
-	newKey := func(m *Member) { m.Key = []byte("new key") }
-	for name, file := range map[string]Configuration{
+	newKey := func(m *fsop.Member) { m.Key = []byte("new key") }
+	for name, file := range map[string]fsop.Configuration{
 		"drops an operator":       with(gateway, operator, laptop),
 		"drops a gateway":         with(operator, rescue, laptop),
 		"brings a gateway back":   with(gateway, deleted, operator, rescue, laptop),
@@ -59,13 +59,13 @@ func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
 		"has only a new operator": with(gateway, rescueAs(fsop.FirstRescuer, "operator-100000")),
 		"has no operator":         with(gateway),
 		"changes a key":           with(edited(gateway, newKey), edited(operator, newKey), rescue, edited(laptop, newKey)),
-		"changes a role":          with(edited(gateway, func(m *Member) { m.Backup = true }), operator, rescue, laptop),
-		"changes a name":          with(edited(gateway, func(m *Member) { m.Name = "other" }), operator, rescue, laptop),
+		"changes a role":          with(edited(gateway, func(m *fsop.Member) { m.Backup = true }), operator, rescue, laptop),
+		"changes a name":          with(edited(gateway, func(m *fsop.Member) { m.Name = "other" }), operator, rescue, laptop),
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := afterFiles(t, fsop.RulesSignedMembers-1, with(gateway, deleted, operator), configured)
-			fs.Raise(RulesNewest)
-			mustOrder(t, fs, "k102", SettingsOrder{Add: []Member{rescue, laptop}})
+			fs.Raise(fsop.RulesNewest)
+			mustOrder(t, fs, "k102", fsop.SettingsOrder{Add: []fsop.Member{rescue, laptop}})
 			vote(t, fs, with(gateway, operator, rescue, laptop), 0, 1, 2, 3)
 			voteAt(t, fs, noon, file, 0, 1, 2, 3)
 			wantMembers(t, fs, gateway, operator, rescue, laptop)
@@ -77,29 +77,29 @@ func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
 }
 
 // newestWith returns a state of the newest rules with the members of a file.
-func newestWith(t *testing.T, file Configuration) *FS {
+func newestWith(t *testing.T, file fsop.Configuration) *FS {
 	t.Helper()
-	fs := withoutSettings(RulesNewest)
+	fs := withoutSettings(fsop.RulesNewest)
 	vote(t, fs, file, 0, 1, 2)
 	return fs
 }
 
 func TestFilesChangeTheMembersUntilThereIsAnOperator(t *testing.T) {
-	backup := Member{ID: 101, Name: "backup", Backup: true, Key: []byte("k101")}
+	backup := fsop.Member{ID: 101, Name: "backup", Backup: true, Key: []byte("k101")}
 	fs := newestWith(t, with(gateway))
 	wantMembersOf(t, fs, with(backup))
 	wantMembersOf(t, fs, with(backup, operator))
-	wantSameMembers(t, fs, with(operator), OK)
+	wantSameMembers(t, fs, with(operator), fsop.OK)
 }
 
 func TestFilesWithDifferentMembersAgreeOnASize(t *testing.T) {
 	fs := newestWith(t, configured)
-	for via, file := range []Configuration{configured, with(operator), with(gateway, operator, rescue)} {
+	for via, file := range []fsop.Configuration{configured, with(operator), with(gateway, operator, rescue)} {
 		if _, inodes := fs.Snapshot().Limits(); inodes != configured.MaxInodes {
 			t.Fatalf("%d votes have changed the size", via)
 		}
 		file.MaxInodes = 200
-		vote(t, fs, file, FrontEnd(via))
+		vote(t, fs, file, fsop.FrontEnd(via))
 	}
 	if _, inodes := fs.Snapshot().Limits(); inodes != 200 {
 		t.Errorf("the limit is %d files, want 200", inodes)
@@ -107,22 +107,22 @@ func TestFilesWithDifferentMembersAgreeOnASize(t *testing.T) {
 }
 
 func TestARescueReplacesTheOperatorsAndNothingElse(t *testing.T) {
-	heir, laptop := heirOf(7, noon), Member{ID: 104, Name: "laptop", Key: []byte("k104")}
-	squatter := Member{ID: NoFrontEnd - 1, Name: heir.Name, Key: []byte("thief's")}
+	heir, laptop := heirOf(7, noon), fsop.Member{ID: 104, Name: "laptop", Key: []byte("k104")}
+	squatter := fsop.Member{ID: fsop.NoFrontEnd - 1, Name: heir.Name, Key: []byte("thief's")}
 	fs := newestWith(t, configured)
-	mustOrder(t, fs, "k102", SettingsOrder{Add: []Member{rescue, laptop, squatter}})
-	file := with(Member{ID: 101, Name: "deleted", Key: []byte("k101")}, heir)
+	mustOrder(t, fs, "k102", fsop.SettingsOrder{Add: []fsop.Member{rescue, laptop, squatter}})
+	file := with(fsop.Member{ID: 101, Name: "deleted", Key: []byte("k101")}, heir)
 	voteAt(t, fs, noon, file, 0, 1)
 	wantMembers(t, fs, gateway, operator, rescue, laptop, squatter)
 	voteAt(t, fs, noon, file, 2)
 	wantMembers(t, fs, gateway, laptop, heir)
-	if !slices.Equal(fs.Settings().Removed, []FrontEnd{102, 103, squatter.ID}) {
+	if !slices.Equal(fs.Settings().Removed, []fsop.FrontEnd{102, 103, squatter.ID}) {
 		t.Errorf("the revoked clients are %v", fs.Settings().Removed)
 	}
 
 	old := configured
 	old.MaxInodes++
-	if status := voteAt(t, fs, noon, old, 0, 1, 2, 3); status != ESTALE {
+	if status := voteAt(t, fs, noon, old, 0, 1, 2, 3); status != fsop.ESTALE {
 		t.Errorf("the file from before the rescue gets status %d", status)
 	}
 	wantMembers(t, fs, gateway, laptop, heir)
@@ -133,8 +133,8 @@ func TestOnlyAFreshRescueCounts(t *testing.T) {
 	first, second := heirOf(9, noon), heirOf(5, noon+fsop.Hour)
 	colleague := rescueAs(fsop.FirstRescuer+10, "colleague")
 	for name, tc := range map[string]struct {
-		now  Time
-		file Configuration
+		now  fsop.Time
+		file fsop.Configuration
 	}{
 		"the previous rescue":      {later, with(gateway, first)},
 		"the last rescue":          {later, with(gateway, second)},
@@ -151,7 +151,7 @@ func TestOnlyAFreshRescueCounts(t *testing.T) {
 			fs := newestWith(t, configured)
 			voteAt(t, fs, noon, with(gateway, first), 0, 1, 2)
 			voteAt(t, fs, noon+fsop.Hour, with(gateway, second), 0, 1, 2)
-			mustOrder(t, fs, string(second.Key), SettingsOrder{Add: []Member{colleague}})
+			mustOrder(t, fs, string(second.Key), fsop.SettingsOrder{Add: []fsop.Member{colleague}})
 			voteAt(t, fs, tc.now, tc.file, 0, 1, 2, 3)
 			wantMembers(t, fs, gateway, second, colleague)
 
@@ -173,12 +173,12 @@ func TestARescueWithWrongClocksBlocksNoLaterOne(t *testing.T) {
 func TestVotesFromBeforeTheRiseCountOnlyForARescue(t *testing.T) {
 	heir := heirOf(1, noon)
 	for _, tc := range []struct {
-		file Configuration
-		want []Member
-	}{{with(operator), []Member{gateway, operator}}, {with(heir), []Member{gateway, heir}}} {
+		file fsop.Configuration
+		want []fsop.Member
+	}{{with(operator), []fsop.Member{gateway, operator}}, {with(heir), []fsop.Member{gateway, heir}}} {
 		fs := afterFiles(t, fsop.RulesSignedMembers-1, configured)
 		voteAt(t, fs, noon, tc.file, 0, 1)
-		fs.Raise(RulesNewest)
+		fs.Raise(fsop.RulesNewest)
 		voteAt(t, fs, noon, tc.file, 2)
 		wantMembers(t, fs, tc.want...)
 	}

@@ -3,6 +3,8 @@ package fsstate
 import (
 	"fmt"
 	"testing"
+
+	"bfsd/internal/core/fsop"
 )
 
 const benchFiles = 2000
@@ -16,11 +18,11 @@ var benchDamage = []struct {
 	{"overwritten", (*world).overwrite},
 	{"replaced", (*world).saveAsEditor},
 	{"renamed", func(w *world, f placedFile) { w.move(f.dir, f.name, f.dir, f.name+".locked") }},
-	{"removed", func(w *world, f placedFile) { must[Result](w, alice, &Remove{Dir: f.dir, Name: f.name}) }},
+	{"removed", func(w *world, f placedFile) { must[fsop.Result](w, alice, &fsop.Remove{Dir: f.dir, Name: f.name}) }},
 }
 
 func damagedWorld(b *testing.B, damage func(*world, placedFile)) (*world, []placedFile) {
-	w := newSnapshotWorld(b, Config{Exports: []Export{{Path: "/"}}, History: true})
+	w := newSnapshotWorld(b, Config{Exports: []fsop.Export{{Path: "/"}}, History: true})
 	all := w.makeTree("top", benchFiles, 100)
 	w.takeSnapshot("s")
 	for _, f := range all {
@@ -32,18 +34,18 @@ func damagedWorld(b *testing.B, damage func(*world, placedFile)) (*world, []plac
 // BenchmarkReadingASnapshot counts the calls with which a client reads one small file.
 func BenchmarkReadingASnapshot(b *testing.B) {
 	for _, damage := range benchDamage {
-		for name, reader := range map[string]Cred{"owner": alice, "stranger": bob} {
+		for name, reader := range map[string]fsop.Cred{"owner": alice, "stranger": bob} {
 			b.Run(damage.name+"/"+name, func(b *testing.B) {
 				w, all := damagedWorld(b, damage.do)
-				var dirs []Handle
+				var dirs []fsop.Handle
 				for i := range benchFiles / 100 {
 					dirs = append(dirs, w.walkTo(reader, w.root(), fmt.Sprint(".snapshot/s/top/", i)))
 				}
 				for i := 0; b.Loop(); i = (i + 1) % benchFiles {
-					h := must[*LookupResult](w, reader, &Lookup{Dir: dirs[i/100], Name: all[i].name}).Object
-					must[Result](w, reader, &Access{Object: h, Mask: AccessRead})
-					must[Result](w, reader, &Read{Object: h, Count: PageSize})
-					must[Result](w, reader, &GetAttr{Object: h})
+					h := must[*fsop.LookupResult](w, reader, &fsop.Lookup{Dir: dirs[i/100], Name: all[i].name}).Object
+					must[fsop.Result](w, reader, &fsop.Access{Object: h, Mask: fsop.AccessRead})
+					must[fsop.Result](w, reader, &fsop.Read{Object: h, Count: fsop.PageSize})
+					must[fsop.Result](w, reader, &fsop.GetAttr{Object: h})
 				}
 			})
 		}
@@ -60,8 +62,8 @@ func BenchmarkRestoring(b *testing.B) {
 				damaged.Root()
 				for b.Loop() {
 					w.fs.Rollback(damaged)
-					w.command(SnapshotCommand{Restore: &RestoreOrder{Snapshot: "s", Path: "/top", To: to, Undo: "undo"}})
-					for steps = 1; must[*UpkeepResult](w, superuser, &Upkeep{}).More; steps++ {
+					w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/top", To: to, Undo: "undo"}})
+					for steps = 1; must[*fsop.UpkeepResult](w, superuser, &fsop.Upkeep{}).More; steps++ {
 						if steps%128 == 0 {
 							w.fs.Root()
 						}

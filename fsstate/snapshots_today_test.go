@@ -147,7 +147,7 @@ func wantReaders(t *testing.T, cfg Config, story, readers string) {
 	w := newSnapshotWorld(t, cfg)
 	w.sh(teamFiles + "; snapshot s;" + story)
 	w.sound()
-	for who, want := range map[*Cred]bool{&superuser: true, &alice: true, &bob: readers == "both", &carol: readers != ""} {
+	for who, want := range map[*fsop.Cred]bool{&superuser: true, &alice: true, &bob: readers == "both", &carol: readers != ""} {
 		if got := w.mayRead(*who, old); got != want {
 			t.Errorf("user %d reads the old file: %t, want %t", who.UID, got, want)
 		}
@@ -173,32 +173,32 @@ func TestARemovedFileWithALongListIsOpenOnlyIfThatHasNotChanged(t *testing.T) {
 func TestNoOperationReadsWhatIsClosedToday(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; chmod 755 /d/e/f")
-	must[*CreateResult](w, alice, &Symlink{Dir: w.at("/d/e"), Name: "link", Target: "secret"})
-	must[Result](w, alice, &SetXattr{Object: w.at("/d/e/f"), Name: "a", Value: []byte("secret")})
+	must[*fsop.CreateResult](w, alice, &fsop.Symlink{Dir: w.at("/d/e"), Name: "link", Target: "secret"})
+	must[fsop.Result](w, alice, &fsop.SetXattr{Object: w.at("/d/e/f"), Name: "a", Value: []byte("secret")})
 	w.sh("snapshot s")
 	file, mine := w.at("/.snapshot/s/d/e/f"), w.create(bob, w.root(), "mine", 0o600)
-	reads := []Args{
-		&Read{Object: file, Count: 9}, &Seek{Object: file}, &GetXattr{Object: file, Name: "a"}, &CopyRange{From: file, To: mine},
-		&ReadLink{Object: w.at("/.snapshot/s/d/e/link")}, &ReadDir{Dir: w.at("/.snapshot/s/d/e")},
+	reads := []fsop.Args{
+		&fsop.Read{Object: file, Count: 9}, &fsop.Seek{Object: file}, &fsop.GetXattr{Object: file, Name: "a"}, &fsop.CopyRange{From: file, To: mine},
+		&fsop.ReadLink{Object: w.at("/.snapshot/s/d/e/link")}, &fsop.ReadDir{Dir: w.at("/.snapshot/s/d/e")},
 	}
 	for _, a := range reads {
-		must[Result](w, bob, a)
+		must[fsop.Result](w, bob, a)
 	}
 	w.sh("chmod 700 /d")
 	for _, a := range reads {
-		w.refuses(bob, EACCES, a)
+		w.refuses(bob, fsop.EACCES, a)
 	}
-	if r := must[*AccessResult](w, bob, &Access{Object: file, Mask: AccessRead | AccessExecute | AccessXattrRead}); r.Granted != 0 {
+	if r := must[*fsop.AccessResult](w, bob, &fsop.Access{Object: file, Mask: fsop.AccessRead | fsop.AccessExecute | fsop.AccessXattrRead}); r.Granted != 0 {
 		t.Errorf("Access grants %#x", r.Granted)
 	}
 }
 
 func TestAnOldFileNeedsTheExportThatItHasMovedTo(t *testing.T) {
-	for _, e := range []Export{{Machines: []string{"10.0.0.0/8"}}, {Squash: SquashAll, AnonUID: 9, AnonGID: 9}} {
+	for _, e := range []fsop.Export{{Machines: []string{"10.0.0.0/8"}}, {Squash: fsop.SquashAll, AnonUID: 9, AnonGID: 9}} {
 		w := newSnapshotWorld(t, Config{})
 		w.sh(teamFiles + "; snapshot s; mv /d/e/f /open/f")
 		e.Path = "/open"
-		w.setExports([]Export{{Path: "/"}, e})
+		w.setExports([]fsop.Export{{Path: "/"}, e})
 		if w.mayRead(bob, "/.snapshot/s/d/e/f") {
 			t.Errorf("the file is in %+v, and its old version is open", e)
 		}
@@ -216,6 +216,6 @@ func TestTodaysPermissionNeedsNoSearchOfALargeDirectory(t *testing.T) {
 	}
 	old := w.at("/.snapshot/s/top/0")
 	for _, f := range all {
-		must[Result](w, bob, &Read{Object: w.walkTo(bob, old, f.name), Count: 1})
+		must[fsop.Result](w, bob, &fsop.Read{Object: w.walkTo(bob, old, f.name), Count: 1})
 	}
 }

@@ -4,25 +4,24 @@ import (
 	"fmt"
 	"strings"
 
-	"bfsd/fsstate"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/core/fsop"
 )
 
-func scheduleAsJSON(s fsstate.Schedule) map[string]uint32 {
+func scheduleAsJSON(s fsop.Schedule) map[string]uint32 {
 	return map[string]uint32{"every_seconds": s.Every, "hourly": s.Hourly, "daily": s.Daily, "weekly": s.Weekly}
 }
 
-func worstCaseAsJSON(s fsstate.Schedule) []map[string]fsstate.Time {
-	list := []map[string]fsstate.Time{}
+func worstCaseAsJSON(s fsop.Schedule) []map[string]fsop.Time {
+	list := []map[string]fsop.Time{}
 	for _, g := range s.Guarantees() {
-		list = append(list, map[string]fsstate.Time{"age_seconds": g.Age / fsop.Second, "survives_seconds": g.Survives / fsop.Second})
+		list = append(list, map[string]fsop.Time{"age_seconds": g.Age / fsop.Second, "survives_seconds": g.Survives / fsop.Second})
 	}
 	return list
 }
 
 // scheduleText describes the schedule in force, and its worst case.
-func scheduleText(now *fsstate.GetSnapshotsResult) string {
+func scheduleText(now *fsop.GetSnapshotsResult) string {
 	if now.Schedule.Every == 0 {
 		return "no snapshots are taken by themselves; bfsd snapshot schedule --every 1h begins that"
 	}
@@ -33,12 +32,12 @@ func scheduleText(now *fsstate.GetSnapshotsResult) string {
 	return text + "\n" + worstCaseText(now.Schedule)
 }
 
-func scheduleWords(s fsstate.Schedule) string {
+func scheduleWords(s fsop.Schedule) string {
 	every := strings.TrimPrefix(spanWords(fsop.Interval(s)), "1 ")
 	return fmt.Sprintf("a snapshot is taken every %s, and %d hourly, %d daily and %d weekly ones stay", every, s.Hourly, s.Daily, s.Weekly)
 }
 
-func worstCaseText(s fsstate.Schedule) string {
+func worstCaseText(s fsop.Schedule) string {
 	const inNone = "a file that came and went between two snapshots is in none"
 	guarantees := s.Guarantees()
 	if len(guarantees) == 0 {
@@ -52,7 +51,7 @@ func worstCaseText(s fsstate.Schedule) string {
 }
 
 // spanWords writes whole minutes in the largest unit that needs no rounding.
-func spanWords(span fsstate.Time) string {
+func spanWords(span fsop.Time) string {
 	switch {
 	case span%fsop.Day == 0:
 		return terminal.Count(int(span/fsop.Day), "day")

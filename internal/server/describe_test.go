@@ -14,21 +14,21 @@ import (
 // A file of a sixteenth of the file system is rewritten every hour, in a cluster with the defaults.
 func TestTheStatusWarnsOfGrowingSnapshotsWhileHalfOfTheSpaceIsFree(t *testing.T) {
 	const size = 4 << 20
-	fs := fsstate.New(fsservice.FirstConfig(&config.Cluster{Rules: uint32(fsstate.RulesNewest), Limits: config.Limits{MaxBytes: size}}))
+	fs := fsstate.New(fsservice.FirstConfig(&config.Cluster{Rules: uint32(fsop.RulesNewest), Limits: config.Limits{MaxBytes: size}}))
 	now := 20000 * fsop.Day
-	do := func(args fsstate.Args) fsstate.Result {
-		r := fs.Apply(&fsstate.Op{Args: args}, now)
-		if r.Code() != fsstate.OK {
+	do := func(args fsop.Args) fsop.Result {
+		r := fs.Apply(&fsop.Op{Args: args}, now)
+		if r.Code() != fsop.OK {
 			t.Fatalf("%T: status %d", args, r.Code())
 		}
 		return r
 	}
-	root := do(&fsstate.Resolve{}).(*fsstate.LookupResult).Object
-	file := do(&fsstate.Create{Dir: root, Name: "dump"}).(*fsstate.CreateResult).Object
+	root := do(&fsop.Resolve{}).(*fsop.LookupResult).Object
+	file := do(&fsop.Create{Dir: root, Name: "dump"}).(*fsop.CreateResult).Object
 	for hour := range byte(7) {
-		do(&fsstate.Write{Object: file, Data: bytes.Repeat([]byte{'a' + hour}, size/16)})
+		do(&fsop.Write{Object: file, Data: bytes.Repeat([]byte{'a' + hour}, size/16)})
 		now += fsop.Hour
-		do(&fsstate.Upkeep{})
+		do(&fsop.Upkeep{})
 		warning := fileUse(fs.Snapshot()).Warning()
 		if hour < 3 && warning != "" {
 			t.Errorf("after %d rewrites: %s", hour, warning)

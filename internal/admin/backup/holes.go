@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
 )
 
 // BusyBox's tar knows no format for sparse files. So a file's holes are written as zeros, with its
@@ -56,7 +57,7 @@ func (a *reader) readMap(o *fsstate.Object, size uint64, number func() uint64) (
 		switch {
 		case r.offset > o.Size || r.size > o.Size-r.offset || i > 0 && r.offset <= end || r.size == 0 && i < count-1:
 			bad("is out of order")
-		case r.size > 0 && (r.offset%fsstate.PageSize != 0 || r.size%fsstate.PageSize != 0 && r.offset+r.size != o.Size):
+		case r.size > 0 && (r.offset%fsop.PageSize != 0 || r.size%fsop.PageSize != 0 && r.offset+r.size != o.Size):
 			bad("has a piece that is not made of pages")
 		}
 		end = r.offset + r.size

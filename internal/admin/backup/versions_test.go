@@ -53,8 +53,8 @@ func TestAnArchiveOfVersion1Opens(t *testing.T) {
 	const want = "ad425f4c7e07e80138d150e9aaa4322fa2d3c6bf9ff85ca7d787e5b866e99850"
 	b := everything(t)
 	b.fs.Raise(10)
-	b.set(b.at("/directory/large"), fsstate.SetAttrs{ACL: aclFor(1)})
-	b.do(&fsstate.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
+	b.set(b.at("/directory/large"), fsop.SetAttrs{ACL: aclFor(1)})
+	b.do(&fsop.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
 	data := version1(t, b.fs.Snapshot())
 	if got := fmt.Sprintf("%x", sha256.Sum256(data)); got != want {
 		t.Fatalf("the archive has the sum %s", got)
@@ -80,9 +80,9 @@ func TestVersion3KeepsItsBytes(t *testing.T) {
 	const want = "eef8327016890f5acbd836c142a55fd40f8b4efe440729faf027ebb8f7931502"
 	b := everything(t)
 	b.fs.Raise(fsop.RulesXattrs + 1)
-	b.do(&fsstate.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
-	b.set(b.at("/directory/large"), fsstate.SetAttrs{ACL: aclFor(1)})
-	b.do(&fsstate.Link{Object: b.at("/holes/at the very end"), Dir: b.root(), Name: "é, a sparse link"})
+	b.do(&fsop.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
+	b.set(b.at("/directory/large"), fsop.SetAttrs{ACL: aclFor(1)})
+	b.do(&fsop.Link{Object: b.at("/holes/at the very end"), Dir: b.root(), Name: "é, a sparse link"})
 	s := b.fs.Snapshot()
 	m := manifestOf(s)
 	m.Lost, m.Missing, m.Chain = 1, 2, []byte("a link\n")

@@ -48,13 +48,13 @@ func admitOnly(plan clusterdir.Plan, machines []string, level fsop.Rules, old, c
 
 // closeReplicas limits the exports to the plan's gateways and NFS clients, as bfsd export-policy
 // close does, if the plan names such clients or the replicas come onto a network.
-func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config.Cluster, policy []fsstate.Export) (_ []fsstate.Export, notes []string) {
+func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config.Cluster, policy []fsop.Export) (_ []fsop.Export, notes []string) {
 	if len(networks) == 0 && !exports.Exposes(old, cluster) {
 		return policy, nil
 	}
 	all := frontEndsOf(cluster)
 	isServed := func(network string) bool {
-		return slices.ContainsFunc(all, func(f fsstate.FrontEnd) bool { return exports.Serves(policy, f, network) })
+		return slices.ContainsFunc(all, func(f fsop.FrontEnd) bool { return exports.Serves(policy, f, network) })
 	}
 	if len(exports.Paths(policy)) == 1 { // a network that the backup knows gets no more than it had
 		policy = exports.Share(policy, all[:cluster.N()], slices.DeleteFunc(slices.Clone(networks), isServed), plan.Squash)
@@ -62,7 +62,7 @@ func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config
 	if plan.Squash != "" {
 		policy = exports.Resquash(policy, all, networks, plan.Squash)
 	}
-	open := exports.Policy(cluster, &fsstate.Policy{Exports: policy}).Exports
+	open := exports.Policy(cluster, &fsop.Policy{Exports: policy}).Exports
 	policy = exports.State(cluster, exports.ForGateways(open, plan.Gateways, cluster.N(), networks))
 	if len(networks) == 0 {
 		return policy, []string{"only gateways serve the files: the old replicas were not on a network, and the export policy may have relied on that"}
@@ -76,13 +76,13 @@ func closeReplicas(plan clusterdir.Plan, networks []string, old, cluster *config
 }
 
 // frontEndsOf returns the replicas, and then the gateways.
-func frontEndsOf(cluster *config.Cluster) (all []fsstate.FrontEnd) {
+func frontEndsOf(cluster *config.Cluster) (all []fsop.FrontEnd) {
 	for _, r := range cluster.Replicas {
-		all = append(all, fsstate.FrontEnd(r.ID))
+		all = append(all, fsop.FrontEnd(r.ID))
 	}
 	for _, c := range cluster.Clients {
 		if c.IsGateway() {
-			all = append(all, fsstate.FrontEnd(c.ID))
+			all = append(all, fsop.FrontEnd(c.ID))
 		}
 	}
 	return all

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/fsstate"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
@@ -47,27 +46,27 @@ func (o *Operator) Allow(a Allowance) (given []config.Export, version uint64, er
 		a.Dir = dirs[0]
 	}
 	next := policy.Exports
-	var wanted []fsstate.Export
+	var wanted []fsop.Export
 	for _, id := range ids {
-		own := cmp.Or(exports.OwnRights(policy.Exports, id, a.Dir), new(fsstate.Export))
+		own := cmp.Or(exports.OwnRights(policy.Exports, id, a.Dir), new(fsop.Export))
 		e := exports.Squashed(*own, a.Squash)
 		if a.Squash == config.SquashAll && len(networks) > 0 { // to nobody, also where the own host is bound to a user
-			e = exports.Squashed(fsstate.Export{}, a.Squash)
+			e = exports.Squashed(fsop.Export{}, a.Squash)
 		}
 		e.Path, e.ReadOnly = a.Dir, a.ReadOnly || (own.ReadOnly && len(networks) > 0)
-		e.FrontEnds, e.Machines = []fsstate.FrontEnd{id}, networks
+		e.FrontEnds, e.Machines = []fsop.FrontEnd{id}, networks
 		if len(networks) == 0 {
 			e.Machines = fsop.OwnHost()
 		}
 		next = exports.Allow(next, e)
 		wanted = append(wanted, e)
 	}
-	version, err = o.order("the new policy", &fsstate.PolicyOrder{Replaces: policy.Version, Exports: next})
-	return exports.Policy(o.Cluster, &fsstate.Policy{Exports: wanted}).Exports, version, err
+	version, err = o.order("the new policy", &fsop.PolicyOrder{Replaces: policy.Version, Exports: next})
+	return exports.Policy(o.Cluster, &fsop.Policy{Exports: wanted}).Exports, version, err
 }
 
 // frontEndIDs returns the numbers of gateways and replicas, each once.
-func (o *Operator) frontEndIDs(names []string) (ids []fsstate.FrontEnd, err error) {
+func (o *Operator) frontEndIDs(names []string) (ids []fsop.FrontEnd, err error) {
 	homes, err := o.frontEnds()
 	if err != nil {
 		return nil, err
@@ -77,8 +76,8 @@ func (o *Operator) frontEndIDs(names []string) (ids []fsstate.FrontEnd, err erro
 			return nil, noFrontEnd(name)
 		}
 		id, _ := o.Cluster.FrontEnd(name)
-		if !slices.Contains(ids, fsstate.FrontEnd(id)) {
-			ids = append(ids, fsstate.FrontEnd(id))
+		if !slices.Contains(ids, fsop.FrontEnd(id)) {
+			ids = append(ids, fsop.FrontEnd(id))
 		}
 	}
 	return ids, nil
@@ -106,7 +105,7 @@ func (o *Operator) ShareGateways(networks []string, squash string) error {
 	if err != nil {
 		return err
 	}
-	return o.changeExports(func(all []fsstate.Export) []fsstate.Export {
+	return o.changeExports(func(all []fsop.Export) []fsop.Export {
 		if squash != "" {
 			all = exports.Resquash(all, ids, networks, squash)
 		}
@@ -116,7 +115,7 @@ func (o *Operator) ShareGateways(networks []string, squash string) error {
 
 // policyWith returns the policy in force, changed so that some front ends serve networks. It fails
 // where that takes a command which names a directory.
-func (o *Operator) policyWith(frontEnds, typed []string, squash string) (*fsstate.Policy, error) {
+func (o *Operator) policyWith(frontEnds, typed []string, squash string) (*fsop.Policy, error) {
 	ids, err := o.frontEndIDs(frontEnds)
 	if err != nil {
 		return nil, err
@@ -136,7 +135,7 @@ func (o *Operator) policyWith(frontEnds, typed []string, squash string) (*fsstat
 		policy.Exports = exports.Resquash(policy.Exports, ids, networks, squash)
 	}
 	for _, network := range networks {
-		if !slices.ContainsFunc(ids, func(id fsstate.FrontEnd) bool { return exports.Serves(policy.Exports, id, network) }) {
+		if !slices.ContainsFunc(ids, func(id fsop.FrontEnd) bool { return exports.Serves(policy.Exports, id, network) }) {
 			return nil, fmt.Errorf("no export there is open to %s, so nothing has changed. To admit it: %s export-policy allow --front-end %s --nfs-clients %[1]s --export PATH",
 				network, terminal.OwnName(), terminal.Quote(strings.Join(frontEnds, ",")))
 		}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/fsstate"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/client/audit"
@@ -26,7 +25,7 @@ type Upgrade struct {
 	// Serving are the replicas that other hosts than their own may mount today.
 	Serving []string
 
-	order   fsstate.PolicyOrder
+	order   fsop.PolicyOrder
 	seen    *sightings // nil: nobody had to be looked for
 	interim string     // a network that is admitted only until the feature level has risen
 }
@@ -60,7 +59,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 	before, listeners := policy.Exports, report.Listeners(o.Cluster)
 	u := &Upgrade{Needed: report.Level() < uint32(fsop.RulesClosed) && exports.Undecided(before)}
 	for id, name := range exports.ReplicaNames(o.Cluster.N()) {
-		if listeners[name].OnNetwork && exports.ServesOthers(before, fsstate.FrontEnd(id)) {
+		if listeners[name].OnNetwork && exports.ServesOthers(before, fsop.FrontEnd(id)) {
 			u.Serving = append(u.Serving, name)
 		}
 	}
@@ -76,7 +75,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 	if err != nil {
 		return nil, err
 	}
-	u.order = fsstate.PolicyOrder{Replaces: policy.Version, Exports: after}
+	u.order = fsop.PolicyOrder{Replaces: policy.Version, Exports: after}
 	change := exports.Compare(before, after)
 	for _, id := range decision.FrontEnds {
 		name := o.Cluster.FrontEndName(wire.ClientID(id))
@@ -102,8 +101,8 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 
 // keptHosts converts the names of PlanUpgrade for exports.Decision. An own host is kept at its addresses,
 // too, because levels below fsop.RulesClosed know it only by those.
-func (o *Operator) keptHosts(policy []fsstate.Export, listeners map[string]doctor.Listener, keep map[string][]string) (map[fsstate.FrontEnd][]string, error) {
-	kept := map[fsstate.FrontEnd][]string{}
+func (o *Operator) keptHosts(policy []fsop.Export, listeners map[string]doctor.Listener, keep map[string][]string) (map[fsop.FrontEnd][]string, error) {
+	kept := map[fsop.FrontEnd][]string{}
 	for _, name := range slices.Sorted(maps.Keys(keep)) {
 		ids, err := o.frontEndIDs([]string{name})
 		if err != nil {
@@ -134,11 +133,11 @@ const (
 
 // sightings are the hosts on the network that the audit log and the lock table show, by front end.
 type sightings struct {
-	hosts, roots map[fsstate.FrontEnd][]netip.Addr // roots have changed files as root
+	hosts, roots map[fsop.FrontEnd][]netip.Addr // roots have changed files as root
 	audited      bool
 }
 
-func note(seen map[fsstate.FrontEnd][]netip.Addr, via fsstate.FrontEnd, machine string) {
+func note(seen map[fsop.FrontEnd][]netip.Addr, via fsop.FrontEnd, machine string) {
 	host, err := netip.ParseAddr(machine)
 	host = host.Unmap()
 	if err == nil && !host.IsLoopback() && len(seen[via]) < recentHostsMax && !slices.Contains(seen[via], host) {
@@ -147,7 +146,7 @@ func note(seen map[fsstate.FrontEnd][]netip.Addr, via fsstate.FrontEnd, machine 
 }
 
 func (o *Operator) recentHosts() (*sightings, error) {
-	seen := &sightings{hosts: map[fsstate.FrontEnd][]netip.Addr{}, roots: map[fsstate.FrontEnd][]netip.Addr{}}
+	seen := &sightings{hosts: map[fsop.FrontEnd][]netip.Addr{}, roots: map[fsop.FrontEnd][]netip.Addr{}}
 	head, err := invoke[*fsop.GetHistoryResult](o, &fsop.GetHistory{})
 	if err != nil {
 		return nil, err
@@ -158,9 +157,9 @@ func (o *Operator) recentHosts() (*sightings, error) {
 	seen.audited = head.History.Settings.On
 	since := fsop.Time(time.Now().AddDate(0, 0, -recentDays).UnixNano())
 	_, err = audit.Search(o.Ask, audit.Query{Since: since, NoPaths: true, Wants: func(*audit.Entry) bool { return true }}, func(e *audit.Entry) error {
-		note(seen.hosts, fsstate.FrontEnd(e.Source.ID), e.Machine)
+		note(seen.hosts, fsop.FrontEnd(e.Source.ID), e.Machine)
 		if e.UID == 0 {
-			note(seen.roots, fsstate.FrontEnd(e.Source.ID), e.Machine)
+			note(seen.roots, fsop.FrontEnd(e.Source.ID), e.Machine)
 		}
 		return nil
 	})
@@ -178,7 +177,7 @@ func (o *Operator) recentHosts() (*sightings, error) {
 }
 
 // hostNames returns hosts as --keep-hosts takes them. It leaves out the keys of revoked machines.
-func hostNames(policy []fsstate.Export, hosts []netip.Addr) (names []string) {
+func hostNames(policy []fsop.Export, hosts []netip.Addr) (names []string) {
 	slices.SortFunc(hosts, netip.Addr.Compare)
 	machines := exports.Certified(policy)
 	for _, host := range hosts {
@@ -195,5 +194,5 @@ func hostNames(policy []fsstate.Export, hosts []netip.Addr) (names []string) {
 // Upgrade signs a decision that is Needed, and returns the new policy with its version.
 func (o *Operator) Upgrade(u *Upgrade) (*config.ExportPolicy, error) {
 	version, err := o.order("the new policy", &u.order)
-	return exports.Policy(o.Cluster, &fsstate.Policy{Version: version, Exports: u.order.Exports}), err
+	return exports.Policy(o.Cluster, &fsop.Policy{Version: version, Exports: u.order.Exports}), err
 }

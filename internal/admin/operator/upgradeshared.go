@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"bfsd/fsstate"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/cluster/exports"
+	"bfsd/internal/core/fsop"
 )
 
 // PlanSharedUpgrade is PlanUpgrade for bfsd up, whose gateways serve at the address own, and keep
@@ -37,7 +37,7 @@ func (o *Operator) PlanSharedUpgrade(report doctor.Report, own netip.Addr, netwo
 	}
 	// The flags name all who should mount, so only hosts that were seen count.
 	u.Lockouts = slices.DeleteFunc(u.Lockouts, func(l Lockout) bool { return !l.OwnHost && len(l.Hosts) == 0 })
-	named := slices.ContainsFunc(policy.Exports, func(e fsstate.Export) bool { return slices.Contains(e.Machines, interim) })
+	named := slices.ContainsFunc(policy.Exports, func(e fsop.Export) bool { return slices.Contains(e.Machines, interim) })
 	if !named && !slices.Contains(networks, interim) {
 		u.interim = interim
 	}
@@ -58,5 +58,5 @@ func (o *Operator) PlanSharedUpgrade(report doctor.Report, own netip.Addr, netwo
 // EndInterim follows Upgrade once the feature level has risen. It takes the address of a shared
 // upgrade out of the policy, because another host may get it one day.
 func (o *Operator) EndInterim(u *Upgrade) error {
-	return o.changeExports(func(all []fsstate.Export) []fsstate.Export { return exports.WithoutNetwork(all, u.interim) })
+	return o.changeExports(func(all []fsop.Export) []fsop.Export { return exports.WithoutNetwork(all, u.interim) })
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
 )
 
 // The replicas answer reads, but order nothing, as when the primary has just failed.
@@ -14,7 +14,7 @@ func TestAReadDoesNotWaitForAnAgreementAfterACancelledChange(t *testing.T) {
 	defer w.c.clarifying.Lock() // it waits for the goroutine
 	ctx, giveUp := context.WithCancel(t.Context())
 	defer giveUp()
-	w.c.call = func(caller context.Context, op *fsstate.Op, unordered bool) (r Reply, err error) {
+	w.c.call = func(caller context.Context, op *fsop.Op, unordered bool) (r Reply, err error) {
 		if op.Args.Kind().ReadOnly() && caller.Err() == nil {
 			return w.read(caller, op, unordered)
 		}
@@ -24,8 +24,8 @@ func TestAReadDoesNotWaitForAnAgreementAfterACancelledChange(t *testing.T) {
 		r.Sent = true
 		return r, context.Canceled
 	}
-	_, _ = w.c.Change(t.Context(), &fsstate.Op{Args: &fsstate.Mkdir{Dir: w.handles[0], Name: "new"}})
-	_, err := w.c.Read(ctx, &fsstate.Op{Args: &fsstate.GetAttr{Object: files[0]}})
+	_, _ = w.c.Change(t.Context(), &fsop.Op{Args: &fsop.Mkdir{Dir: w.handles[0], Name: "new"}})
+	_, err := w.c.Read(ctx, &fsop.Op{Args: &fsop.GetAttr{Object: files[0]}})
 	if err != nil {
 		t.Errorf("a read of another file ends with: %v", err)
 	}

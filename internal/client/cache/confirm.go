@@ -5,11 +5,12 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/base/onecall"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/lease"
 )
 
 // confirmed returns an answer from memory only if it also holds after a pause of the machine.
-func (c *Cache) confirmed(ctx context.Context, op *fsstate.Op, answer func(*fsstate.Op) fsstate.Attempt) fsstate.Attempt {
+func (c *Cache) confirmed(ctx context.Context, op *fsop.Op, answer func(*fsop.Op) fsstate.Attempt) fsstate.Attempt {
 	first := c.firstLease(ctx)
 	a := answer(op)
 	if first == lease.AnyLease || a.Outcome != fsstate.Answered {

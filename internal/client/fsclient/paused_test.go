@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/fsstate"
 	"bfsd/internal/base/onecall"
 	"bfsd/internal/client/fsclient"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/core/lease"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
@@ -25,8 +25,8 @@ type guest struct {
 	w       *world.World
 	machine *simnet.Machine
 	other   *fsclient.Follower // on another machine
-	root    fsstate.Handle
-	file    fsstate.Handle
+	root    fsop.Handle
+	file    fsop.Handle
 
 	began   time.Time
 	trusted atomic.Bool  // its clock claims to be complete
@@ -52,9 +52,9 @@ func inAGuest(t *testing.T, test func(*guest)) {
 		})
 		w.Must(err)
 		defer c.Close()
-		g.Follower = fsclient.Follow(c, fsstate.FrontEnd(id.Principal.ID))
-		g.root = call[*fsstate.LookupResult](w.Context(), t, g, &fsstate.Resolve{Path: "/"}).Object
-		g.file = call[*fsstate.CreateResult](w.Context(), t, g.other, &fsstate.Create{Dir: g.root, Name: "file"}).Object
+		g.Follower = fsclient.Follow(c, fsop.FrontEnd(id.Principal.ID))
+		g.root = call[*fsop.LookupResult](w.Context(), t, g, &fsop.Resolve{Path: "/"}).Object
+		g.file = call[*fsop.CreateResult](w.Context(), t, g.other, &fsop.Create{Dir: g.root, Name: "file"}).Object
 		g.otherWrites("old")
 		follows(w.Context(), t, g.Follower, g.file)
 		g.read(w.Context())
@@ -63,11 +63,11 @@ func inAGuest(t *testing.T, test func(*guest)) {
 }
 
 func (g *guest) otherWrites(text string) {
-	call[*fsstate.WriteResult](g.w.Context(), g.t, g.other, &fsstate.Write{Object: g.file, Data: []byte(text)})
+	call[*fsop.WriteResult](g.w.Context(), g.t, g.other, &fsop.Write{Object: g.file, Data: []byte(text)})
 }
 
 func (g *guest) read(ctx context.Context) string {
-	return string(call[*fsstate.ReadResult](ctx, g.t, g, &fsstate.Read{Object: g.file, Count: 100}).Data)
+	return string(call[*fsop.ReadResult](ctx, g.t, g, &fsop.Read{Object: g.file, Count: 100}).Data)
 }
 
 func (g *guest) cut(cut bool) {
@@ -99,14 +99,14 @@ func TestAPausedMachineReadsNothingOld(t *testing.T) {
 
 // A call that has seen a state after the pause must not go back to its cache of before.
 func TestACallThatIsPausedDoesNotGoBack(t *testing.T) {
-	for name, args := range map[string]func(*guest) fsstate.Args{
-		"read":   func(g *guest) fsstate.Args { return &fsstate.StatFS{Object: g.root} },
-		"change": func(g *guest) fsstate.Args { return &fsstate.Mkdir{Dir: g.root, Name: "dir"} },
+	for name, args := range map[string]func(*guest) fsop.Args{
+		"read":   func(g *guest) fsop.Args { return &fsop.StatFS{Object: g.root} },
+		"change": func(g *guest) fsop.Args { return &fsop.Mkdir{Dir: g.root, Name: "dir"} },
 	} {
 		inAGuest(t, func(g *guest) {
 			ctx := onecall.Begin(g.w.Context())
 			g.read(ctx)
-			call[fsstate.Result](ctx, g.t, g, args(g))
+			call[fsop.Result](ctx, g.t, g, args(g))
 			g.pause()
 			if got := g.read(ctx); got != "new" {
 				t.Errorf("after a %s by the replicas, the call reads %q", name, got)
@@ -155,12 +155,12 @@ func TestARecallDoesNotStallAGuest(t *testing.T) {
 	inAGuest(t, func(g *guest) {
 		ctx := g.w.Context()
 		for round := range 16 {
-			shared := call[*fsstate.CreateResult](ctx, g.t, g.other, &fsstate.Mkdir{Dir: g.root, Name: string(rune('a' + round))}).Object
+			shared := call[*fsop.CreateResult](ctx, g.t, g.other, &fsop.Mkdir{Dir: g.root, Name: string(rune('a' + round))}).Object
 			follows(ctx, g.t, g.Follower, shared)
 			var writer sync.WaitGroup
 			writer.Go(func() {
 				time.Sleep(time.Duration(round) * roundTrip / 16) // simulated
-				call[*fsstate.CreateResult](ctx, g.t, g.other, &fsstate.Create{Dir: shared, Name: "new"})
+				call[*fsop.CreateResult](ctx, g.t, g.other, &fsop.Create{Dir: shared, Name: "new"})
 			})
 			for range 6 {
 				began := time.Now()

@@ -3,7 +3,6 @@ package snapshots
 import (
 	"slices"
 
-	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 )
 
@@ -28,7 +27,7 @@ var trends = [...]trend{
 // FullIn returns the time within which the scheduled snapshots will take so many free bytes if files
 // keep changing as they have; 0 if no trend leads there, or nothing is free. It allows for the
 // snapshots that expire meanwhile, but not for growth of the live files.
-func FullIn(list *fsstate.GetSnapshotsResult, free uint64) fsop.Time {
+func FullIn(list *fsop.GetSnapshotsResult, free uint64) fsop.Time {
 	if list.Due == 0 || free == 0 {
 		return 0
 	}
@@ -56,7 +55,7 @@ type forecast struct {
 	inherited uint64               // bytes up to which a snapshot takes over those of newer ones that expire
 }
 
-func newForecast(list *fsstate.GetSnapshotsResult) *forecast {
+func newForecast(list *fsop.GetSnapshotsResult) *forecast {
 	f := &forecast{schedule: list.Schedule, changed: map[fsop.Time]uint64{}}
 	f.schedule.Every = max(f.schedule.Every, uint32(fsop.Hour/fsop.Second))
 	f.step, f.due = fsop.Interval(f.schedule), fsop.NextDue(f.schedule, list.Due-1)

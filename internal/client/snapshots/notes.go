@@ -5,14 +5,13 @@ import (
 	"errors"
 	"slices"
 
-	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 )
 
 // Note names a file that a restore has not made what it was.
 type Note struct {
 	Why  fsop.RestoreException
-	Type fsstate.FileType
+	Type fsop.FileType
 	Path string
 }
 
@@ -35,7 +34,7 @@ func RestoreNotes(with Ask, snapshot string) (notes []Note, err error) {
 			}
 			paths := in.pathsOf(n.File)
 			if paths == nil { // it has moved since
-				paths = in.pathsOf(fsstate.FileRef{Ino: n.File.Ino, Type: n.File.Type})
+				paths = in.pathsOf(fsop.FileRef{Ino: n.File.Ino, Type: n.File.Type})
 			}
 			for _, path := range paths {
 				if path != unknown {

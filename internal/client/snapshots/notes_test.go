@@ -16,22 +16,22 @@ func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
 	for _, level := range []fsop.Rules{fsop.RulesToday - 1, fsop.RulesToday} {
 		f := newFiles(t, fsstate.Config{Rules: level})
 		root := f.lookup("/")
-		dir := must[*fsstate.CreateResult](f, &fsstate.Mkdir{Dir: root, Name: "d"}).Object
-		var files []fsstate.Handle
+		dir := must[*fsop.CreateResult](f, &fsop.Mkdir{Dir: root, Name: "d"}).Object
+		var files []fsop.Handle
 		var want []Note
 		for i := range count {
 			name := fmt.Sprintf("%04d", i)
-			files = append(files, must[*fsstate.CreateResult](f, &fsstate.Create{Dir: dir, Name: name}).Object)
-			want = append(want, Note{fsop.RestoreKept, fsstate.TypeRegular, "/d/" + name})
+			files = append(files, must[*fsop.CreateResult](f, &fsop.Create{Dir: dir, Name: name}).Object)
+			want = append(want, Note{fsop.RestoreKept, fsop.TypeRegular, "/d/" + name})
 		}
-		f.order(fsstate.SnapshotOrder{Create: "s"})
-		f.command(fsstate.SnapshotCommand{Restore: &fsstate.RestoreOrder{Snapshot: "s", Path: "/", Undo: "undo"}})
+		f.order(fsop.SnapshotOrder{Create: "s"})
+		f.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/", Undo: "undo"}})
 		for _, file := range files {
-			must[fsstate.Result](f, &fsstate.Write{Object: file, Data: []byte("saved")})
+			must[fsop.Result](f, &fsop.Write{Object: file, Data: []byte("saved")})
 		}
 		f.settle()
-		must[fsstate.Result](f, &fsstate.Rename{FromDir: dir, FromName: "0000", ToDir: root, ToName: "a"})
-		must[fsstate.Result](f, &fsstate.Remove{Dir: dir, Name: "1099"})
+		must[fsop.Result](f, &fsop.Rename{FromDir: dir, FromName: "0000", ToDir: root, ToName: "a"})
+		must[fsop.Result](f, &fsop.Remove{Dir: dir, Name: "1099"})
 		want[0].Path, want = "/a", want[:count-1]
 		if level < fsop.RulesToday {
 			want = nil

@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
@@ -18,7 +17,7 @@ import (
 
 var (
 	someDirs      = []string{"/", "/a", "/a/in"}
-	someFrontEnds = []fsstate.FrontEnd{0, 1, 100, 101, 102}
+	someFrontEnds = []fsop.FrontEnd{0, 1, 100, 101, 102}
 	someNetworks  = []string{"10.0.0.0/8", "10.1.0.0/16", "192.0.2.1/32", "127.0.0.0/8"}
 	someMachine   = fsop.CertifiedMachine("lab", fsop.KeyAddress([]byte("lab")))
 	someHosts     = []netip.Addr{
@@ -31,7 +30,7 @@ const newGateway = 900
 
 type caller struct {
 	dir      string
-	frontEnd fsstate.FrontEnd
+	frontEnd fsop.FrontEnd
 	host     netip.Addr
 }
 
@@ -40,7 +39,7 @@ func (c caller) isIn(networks []string) bool {
 }
 
 // compareRights fails with what judge says of any caller.
-func compareRights(t *rapid.T, before, after []fsstate.Export, judge func(c caller, had, has *fsstate.Export) string) {
+func compareRights(t *rapid.T, before, after []fsop.Export, judge func(c caller, had, has *fsop.Export) string) {
 	old, now := newPolicy(before), newPolicy(after)
 	for _, dir := range someDirs {
 		for _, f := range append(slices.Clone(someFrontEnds), newGateway) {
@@ -65,10 +64,10 @@ func subset[T comparable](t *rapid.T, of []T, least int, label string) []T {
 	return rapid.SliceOfNDistinct(rapid.SampledFrom(of), least, 3, rapid.ID).Draw(t, label)
 }
 
-func drawRights(t *rapid.T) fsstate.Export {
-	e := fsstate.Export{Path: rapid.SampledFrom(someDirs).Draw(t, "path"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
-	e.Squash = fsstate.Squash(rapid.IntRange(0, 2).Draw(t, "squash"))
-	if e.Squash != fsstate.SquashNone {
+func drawRights(t *rapid.T) fsop.Export {
+	e := fsop.Export{Path: rapid.SampledFrom(someDirs).Draw(t, "path"), ReadOnly: rapid.Bool().Draw(t, "read-only")}
+	e.Squash = fsop.Squash(rapid.IntRange(0, 2).Draw(t, "squash"))
+	if e.Squash != fsop.SquashNone {
 		e.AnonUID = rapid.SampledFrom([]uint32{config.Nobody, 1002}).Draw(t, "user")
 		e.AnonGID = e.AnonUID
 	}
@@ -76,7 +75,7 @@ func drawRights(t *rapid.T) fsstate.Export {
 }
 
 // drawPolicy draws one that any release may have written.
-func drawPolicy(t *rapid.T) (policy []fsstate.Export) {
+func drawPolicy(t *rapid.T) (policy []fsop.Export) {
 	for range rapid.IntRange(1, 6).Draw(t, "entries") {
 		e := drawRights(t)
 		e.FrontEnds = subset(t, someFrontEnds, 0, "front ends")
@@ -93,7 +92,7 @@ func TestAllowChangesOnlyTheRightsThatItNames(t *testing.T) {
 		before, wanted := drawPolicy(t), drawRights(t)
 		wanted.FrontEnds, wanted.Machines = subset(t, someFrontEnds, 1, "wanted front ends"), subset(t, someNetworks, 1, "wanted networks")
 		after := Allow(before, wanted)
-		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+		compareRights(t, before, after, func(c caller, had, has *fsop.Export) string {
 			named := Above(after, c.dir) == wanted.Path && slices.Contains(wanted.FrontEnds, c.frontEnd) && c.isIn(wanted.Machines)
 			if !named {
 				return unless(sameRights(had, has), "is not named")
@@ -111,20 +110,20 @@ func TestANewGatewayGetsNoMoreThanItsCommandNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := drawPolicy(t)
 		g := Grant{
-			Dirs: subset(t, someDirs, 0, "directories"), Like: rapid.SampledFrom([]fsstate.FrontEnd{0, 0, 100}).Draw(t, "like"),
+			Dirs: subset(t, someDirs, 0, "directories"), Like: rapid.SampledFrom([]fsop.FrontEnd{0, 0, 100}).Draw(t, "like"),
 			ReadOnly: rapid.Bool().Draw(t, "read-only"), Squash: rapid.SampledFrom([]string{"", "", "none", "root"}).Draw(t, "squash"),
 		}
 		after := AddGateway(before, someFrontEnds[2:], newGateway, g)
-		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+		compareRights(t, before, after, func(c caller, had, has *fsop.Export) string {
 			own := c.host == fsop.Loopback
 			switch {
 			case c.frontEnd != newGateway:
 				return unless(sameRights(had, has), "has other rights")
 			case has == nil:
 				return unless(!own || !slices.Contains(g.Dirs, c.dir), "lacks a named directory")
-			case c.host == someMachine.Key && len(Certified([]fsstate.Export{*has})) > 0:
+			case c.host == someMachine.Key && len(Certified([]fsop.Export{*has})) > 0:
 				return unless(givesNoMore(has, had), "has got a certified machine")
-			case has.Squash == fsstate.SquashNone && g.Squash != "none", g.ReadOnly && !has.ReadOnly:
+			case has.Squash == fsop.SquashNone && g.Squash != "none", g.ReadOnly && !has.ReadOnly:
 				return "ignores a flag"
 			case own && slices.Contains(g.Dirs, Above(after, c.dir)), g.Like != 0, had != nil:
 				return ""
@@ -135,26 +134,26 @@ func TestANewGatewayGetsNoMoreThanItsCommandNames(t *testing.T) {
 }
 
 func TestAnAddedGatewayIsSquashedAndServesItsOwnHost(t *testing.T) {
-	type list = []fsstate.FrontEnd
-	own := func(squash fsstate.Squash, ids ...fsstate.FrontEnd) fsstate.Export {
-		e := fsstate.Export{Path: "/", FrontEnds: ids, Machines: fsop.OwnHost(), Squash: squash}
-		if squash != fsstate.SquashNone {
+	type list = []fsop.FrontEnd
+	own := func(squash fsop.Squash, ids ...fsop.FrontEnd) fsop.Export {
+		e := fsop.Export{Path: "/", FrontEnds: ids, Machines: fsop.OwnHost(), Squash: squash}
+		if squash != fsop.SquashNone {
 			e.AnonUID, e.AnonGID = config.Nobody, config.Nobody
 		}
 		return e
 	}
-	none, root := fsstate.SquashNone, fsstate.SquashRoot
-	shared := fsstate.Export{Path: "/", FrontEnds: list{100}, Machines: []string{"10.0.0.0/8"}}
+	none, root := fsop.SquashNone, fsop.SquashRoot
+	shared := fsop.Export{Path: "/", FrontEnds: list{100}, Machines: []string{"10.0.0.0/8"}}
 	for name, tc := range map[string]struct {
-		have, want []fsstate.Export
+		have, want []fsop.Export
 		squash     string
 	}{
-		"the first":           {have: []fsstate.Export{own(none, 100)}, want: []fsstate.Export{own(none, 100), own(root, 900)}},
-		"the next":            {have: []fsstate.Export{own(root, 100)}, want: []fsstate.Export{own(root, 100, 900)}},
-		"with --squash none":  {have: []fsstate.Export{own(root, 100)}, want: []fsstate.Export{own(root, 100), own(none, 900)}, squash: "none"},
-		"in bfsd up":          {have: []fsstate.Export{own(none)}, want: []fsstate.Export{own(root, 900), own(none)}},
-		"beside a shared one": {have: []fsstate.Export{own(root, 100), shared}, want: []fsstate.Export{own(root, 100, 900), shared}},
-		"after an attempt":    {have: []fsstate.Export{own(none, 100, 900)}, want: []fsstate.Export{own(none, 100), own(root, 900)}},
+		"the first":           {have: []fsop.Export{own(none, 100)}, want: []fsop.Export{own(none, 100), own(root, 900)}},
+		"the next":            {have: []fsop.Export{own(root, 100)}, want: []fsop.Export{own(root, 100, 900)}},
+		"with --squash none":  {have: []fsop.Export{own(root, 100)}, want: []fsop.Export{own(root, 100), own(none, 900)}, squash: "none"},
+		"in bfsd up":          {have: []fsop.Export{own(none)}, want: []fsop.Export{own(root, 900), own(none)}},
+		"beside a shared one": {have: []fsop.Export{own(root, 100), shared}, want: []fsop.Export{own(root, 100, 900), shared}},
+		"after an attempt":    {have: []fsop.Export{own(none, 100, 900)}, want: []fsop.Export{own(none, 100), own(root, 900)}},
 	} {
 		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Squash: tc.squash})); d != "" {
 			t.Errorf("%s: %s", name, d)
@@ -163,16 +162,16 @@ func TestAnAddedGatewayIsSquashedAndServesItsOwnHost(t *testing.T) {
 }
 
 func TestAGatewayLikeAnotherIsNamedOnceAndGetsNoCertifiedMachine(t *testing.T) {
-	type list = []fsstate.FrontEnd
-	squashed := func(machines []string, ids ...fsstate.FrontEnd) fsstate.Export {
-		return Squashed(fsstate.Export{Path: "/", FrontEnds: ids, Machines: machines}, "")
+	type list = []fsop.FrontEnd
+	squashed := func(machines []string, ids ...fsop.FrontEnd) fsop.Export {
+		return Squashed(fsop.Export{Path: "/", FrontEnds: ids, Machines: machines}, "")
 	}
 	own, network := fsop.OwnHost(), []string{"10.0.0.0/8"}
-	hidden, mixed := fsstate.Export{Path: "/", FrontEnds: list{100}, Machines: own}, squashed(slices.Concat(network, someMachine.Entries), 100)
-	for name, tc := range map[string]struct{ have, want []fsstate.Export }{
+	hidden, mixed := fsop.Export{Path: "/", FrontEnds: list{100}, Machines: own}, squashed(slices.Concat(network, someMachine.Entries), 100)
+	for name, tc := range map[string]struct{ have, want []fsop.Export }{
 		// An operator who deletes the name would overlook the second.
-		"two entries of a host":   {have: []fsstate.Export{squashed(own, 100), hidden}, want: []fsstate.Export{squashed(own, 100, 900), hidden}},
-		"a network and a machine": {have: []fsstate.Export{mixed}, want: []fsstate.Export{mixed, squashed(network, 900)}},
+		"two entries of a host":   {have: []fsop.Export{squashed(own, 100), hidden}, want: []fsop.Export{squashed(own, 100, 900), hidden}},
+		"a network and a machine": {have: []fsop.Export{mixed}, want: []fsop.Export{mixed, squashed(network, 900)}},
 	} {
 		if d := cmp.Diff(tc.want, AddGateway(tc.have, list{100}, 900, Grant{Like: 100})); d != "" {
 			t.Errorf("%s: %s", name, d)
@@ -183,7 +182,7 @@ func TestAGatewayLikeAnotherIsNamedOnceAndGetsNoCertifiedMachine(t *testing.T) {
 func TestADecisionKeepsWhomItNamesAndGivesNobodyMore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		before := drawPolicy(t)
-		d := Decision{FrontEnds: someFrontEnds, Keep: map[fsstate.FrontEnd][]string{}}
+		d := Decision{FrontEnds: someFrontEnds, Keep: map[fsop.FrontEnd][]string{}}
 		for _, f := range subset(t, someFrontEnds, 0, "kept front ends") {
 			d.Keep[f] = subset(t, someNetworks, 1, "kept networks")
 		}
@@ -195,7 +194,7 @@ func TestADecisionKeepsWhomItNamesAndGivesNobodyMore(t *testing.T) {
 			t.Fatalf("%+v is invalid or undecided: %v", after, err)
 		}
 		change := Compare(before, after)
-		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+		compareRights(t, before, after, func(c caller, had, has *fsop.Export) string {
 			switch {
 			case !givesNoMore(has, had):
 				return "has gained"
@@ -212,19 +211,19 @@ func TestADecisionKeepsWhomItNamesAndGivesNobodyMore(t *testing.T) {
 }
 
 func TestADecisionEndsTheLeaksOfEarlierReleases(t *testing.T) {
-	type list = []fsstate.FrontEnd
-	bob := func(machines []string, ids ...fsstate.FrontEnd) fsstate.Export {
-		return fsstate.Export{Path: "/", FrontEnds: ids, Machines: machines, Squash: fsstate.SquashAll, AnonUID: 1002, AnonGID: 1002}
+	type list = []fsop.FrontEnd
+	bob := func(machines []string, ids ...fsop.FrontEnd) fsop.Export {
+		return fsop.Export{Path: "/", FrontEnds: ids, Machines: machines, Squash: fsop.SquashAll, AnonUID: 1002, AnonGID: 1002}
 	}
 	network := []string{"10.0.0.0/8"}
-	for name, tc := range map[string]struct{ have, want fsstate.Export }{
-		"for every host":    {fsstate.Export{Path: "/"}, fsstate.Export{Path: "/", Machines: fsop.OwnHost()}},
-		"for any front end": {fsstate.Export{Path: "/", Machines: network}, fsstate.Export{Path: "/", FrontEnds: list{0, 1}, Machines: network}},
+	for name, tc := range map[string]struct{ have, want fsop.Export }{
+		"for every host":    {fsop.Export{Path: "/"}, fsop.Export{Path: "/", Machines: fsop.OwnHost()}},
+		"for any front end": {fsop.Export{Path: "/", Machines: network}, fsop.Export{Path: "/", FrontEnds: list{0, 1}, Machines: network}},
 		"a guest as Bob":    {bob(nil, 100, 101), bob(fsop.OwnHost(), 100)},
 	} {
-		have := []fsstate.Export{tc.have}
+		have := []fsop.Export{tc.have}
 		got, err := Decide(have, Decision{FrontEnds: someFrontEnds})
-		if d := cmp.Diff([]fsstate.Export{tc.want}, got); d != "" || err != nil || !Undecided(have) {
+		if d := cmp.Diff([]fsop.Export{tc.want}, got); d != "" || err != nil || !Undecided(have) {
 			t.Errorf("%s: undecided: %t, %v %s", name, Undecided(have), err, d)
 		}
 	}
@@ -232,8 +231,8 @@ func TestADecisionEndsTheLeaksOfEarlierReleases(t *testing.T) {
 
 // An operator who edits the policy before the upgrade has not thereby chosen to serve everybody.
 func TestSettingAShownPolicyDecidesNothing(t *testing.T) {
-	cluster, before := new(config.Cluster), []fsstate.Export{{Path: "/"}}
-	shown := Policy(cluster, &fsstate.Policy{Exports: before}).Exports
+	cluster, before := new(config.Cluster), []fsop.Export{{Path: "/"}}
+	shown := Policy(cluster, &fsop.Policy{Exports: before}).Exports
 	if !slices.Equal(shown[0].Machines, fsop.Everybody()) {
 		t.Errorf("an entry for everybody is shown with the machines %v", shown[0].Machines)
 	}
@@ -243,14 +242,14 @@ func TestSettingAShownPolicyDecidesNothing(t *testing.T) {
 }
 
 func TestAClusterFileMeansWhatItMeantToItsRelease(t *testing.T) {
-	own := []fsstate.Export{{Path: "/", Machines: fsop.OwnHost()}}
+	own := []fsop.Export{{Path: "/", Machines: fsop.OwnHost()}}
 	for _, tc := range []struct {
 		level   fsop.Rules
 		written []config.Export
-		want    []fsstate.Export
+		want    []fsop.Export
 	}{
 		{fsop.RulesClosed - 1, nil, nil},
-		{fsop.RulesClosed - 1, []config.Export{{Path: "/"}}, []fsstate.Export{{Path: "/"}}},
+		{fsop.RulesClosed - 1, []config.Export{{Path: "/"}}, []fsop.Export{{Path: "/"}}},
 		{fsop.RulesClosed, nil, own},
 		{fsop.RulesClosed, []config.Export{{Path: "/"}}, own},
 	} {
@@ -265,7 +264,7 @@ func TestARestoreKeepsOnlyTheHostsThatItNames(t *testing.T) {
 		before, networks := drawPolicy(t), subset(t, someNetworks, 0, "networks")
 		machines := subset(t, []string{someMachine.Name}, 0, "machines")
 		after, _ := OnlyHosts(before, networks, machines)
-		compareRights(t, before, after, func(c caller, had, has *fsstate.Export) string {
+		compareRights(t, before, after, func(c caller, had, has *fsop.Export) string {
 			switch {
 			case c.host == fsop.Loopback, c.isIn(networks):
 				return unless(sameRights(had, has), "has other rights")

@@ -3,21 +3,21 @@ package exports
 import (
 	"slices"
 
-	"bfsd/fsstate"
+	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 
 // Omission is a right that an entry gives only by a field that it leaves out, although the entry is
 // meant to restrict. An entry inherits nothing from the one that applied before it.
 type Omission struct {
-	Entry    int              // its index
-	Field    string           // front_ends, squash or read_only
-	FrontEnd fsstate.FrontEnd // whose clients gain; fsstate.LocalFrontEnd stands for those that no export names
+	Entry    int           // its index
+	Field    string        // front_ends, squash or read_only
+	FrontEnd fsop.FrontEnd // whose clients gain; fsop.LocalFrontEnd stands for those that no export names
 }
 
 // Omitted returns an omission in a policy that replaces another; nil if there is none. after is the
 // state's form of written.
-func Omitted(before, after []fsstate.Export, written []config.Export) *Omission {
+func Omitted(before, after []fsop.Export, written []config.Export) *Omission {
 	old, now := newPolicy(before), newPolicy(after)
 	all := everyone(old, now)
 	for i := range after {
@@ -34,7 +34,7 @@ func Omitted(before, after []fsstate.Export, written []config.Export) *Omission 
 			excludes = excludes || (isNew && has == nil && had != nil && !overlooked)
 		}
 		namesNobody := len(w.FrontEnds) == 0 && len(w.Machines) == 0
-		limits = limits || (namesNobody && (e.ReadOnly || e.Squash != fsstate.SquashNone))
+		limits = limits || (namesNobody && (e.ReadOnly || e.Squash != fsop.SquashNone))
 		for _, c := range all {
 			if now.first(c.after&nowHere) != e || (!limits && !excludes) {
 				continue
@@ -48,7 +48,7 @@ func Omitted(before, after []fsstate.Export, written []config.Export) *Omission 
 }
 
 // givenBy returns the omitted field by which an entry gives callers more than they had; "" if none does.
-func givenBy(written *config.Export, e, had *fsstate.Export, limits bool) string {
+func givenBy(written *config.Export, e, had *fsop.Export, limits bool) string {
 	readOnly := *e
 	readOnly.ReadOnly = true
 	switch {

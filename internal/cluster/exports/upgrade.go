@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 )
 
@@ -21,33 +20,33 @@ import (
 // which means the same to every release, so that the rise of the level itself locks nobody out.
 
 // Undecided reports whether a policy has an entry of those kinds.
-func Undecided(exports []fsstate.Export) bool {
-	return slices.ContainsFunc(exports, func(e fsstate.Export) bool {
+func Undecided(exports []fsop.Export) bool {
+	return slices.ContainsFunc(exports, func(e fsop.Export) bool {
 		return len(e.Machines) == 0 || trustsAddresses(&e) || sharesUser(&e)
 	})
 }
 
-func trustsAddresses(e *fsstate.Export) bool {
+func trustsAddresses(e *fsop.Export) bool {
 	hasNetwork := slices.ContainsFunc(fsop.Machines(e.Machines), fsop.Machine.IsNetwork)
 	return len(e.FrontEnds) == 0 && hasNetwork && !isOwnHost(e.Machines) && !forEverybody(e)
 }
 
-func sharesUser(e *fsstate.Export) bool {
+func sharesUser(e *fsop.Export) bool {
 	return bindsToUser(e) && !onlyCertified(e) && len(withFirstClient(e.FrontEnds)) < len(e.FrontEnds)
 }
 
 // withFirstClient returns a list of front ends without its later gateways.
-func withFirstClient(list []fsstate.FrontEnd) []fsstate.FrontEnd {
+func withFirstClient(list []fsop.FrontEnd) []fsop.FrontEnd {
 	first := slices.IndexFunc(list, isClient)
-	return slices.DeleteFunc(slices.Clone(list), func(f fsstate.FrontEnd) bool { return isClient(f) && f != list[first] })
+	return slices.DeleteFunc(slices.Clone(list), func(f fsop.FrontEnd) bool { return isClient(f) && f != list[first] })
 }
 
 // StillUndecided returns an edited policy in which the entries for everybody lack machines again, as
 // they did before. Files show those spelled out, and setting such a file must not count as a decision.
-func StillUndecided(before, after []fsstate.Export) []fsstate.Export {
+func StillUndecided(before, after []fsop.Export) []fsop.Export {
 	out := slices.Clone(after)
 	for i := range out {
-		wasOpen := func(e fsstate.Export) bool { return e.Path == Above(before, out[i].Path) && len(e.Machines) == 0 }
+		wasOpen := func(e fsop.Export) bool { return e.Path == Above(before, out[i].Path) && len(e.Machines) == 0 }
 		if slices.Equal(out[i].Machines, fsop.Everybody()) && slices.ContainsFunc(before, wasOpen) {
 			out[i].Machines = nil
 		}
@@ -57,15 +56,15 @@ func StillUndecided(before, after []fsstate.Export) []fsstate.Export {
 
 // Decision says who keeps the rights that undecided entries give.
 type Decision struct {
-	FrontEnds []fsstate.FrontEnd            // all replicas and gateways of the cluster
-	Keep      map[fsstate.FrontEnd][]string // hosts, as in Export.Machines
+	FrontEnds []fsop.FrontEnd            // all replicas and gateways of the cluster
+	Keep      map[fsop.FrontEnd][]string // hosts, as in Export.Machines
 }
 
 var errNoDecision = errors.New("the export policy would have too many entries, or one for several gateways that is bound to a user: simplify it with bfsd export-policy set")
 
 // Decide returns exports without undecided entries. Nobody gains a right by it.
-func Decide(exports []fsstate.Export, d Decision) ([]fsstate.Export, error) {
-	var out []fsstate.Export
+func Decide(exports []fsop.Export, d Decision) ([]fsop.Export, error) {
+	var out []fsop.Export
 	for _, e := range exports {
 		out = append(out, d.replace(e)...)
 	}
@@ -79,16 +78,16 @@ func Decide(exports []fsstate.Export, d Decision) ([]fsstate.Export, error) {
 }
 
 // replace returns the entries that stand for one.
-func (d Decision) replace(e fsstate.Export) []fsstate.Export {
-	if !Undecided([]fsstate.Export{e}) {
-		return []fsstate.Export{e}
+func (d Decision) replace(e fsop.Export) []fsop.Export {
+	if !Undecided([]fsop.Export{e}) {
+		return []fsop.Export{e}
 	}
 	narrow := e
 	var certified []string
 	switch {
 	case trustsAddresses(&e):
 		narrow.FrontEnds = slices.DeleteFunc(slices.Clone(d.FrontEnds), isClient)
-		for _, m := range Certified([]fsstate.Export{e}) {
+		for _, m := range Certified([]fsop.Export{e}) {
 			certified = append(certified, m.Entries...)
 		}
 	case sharesUser(&e):
@@ -97,7 +96,7 @@ func (d Decision) replace(e fsstate.Export) []fsstate.Export {
 	if len(e.Machines) == 0 {
 		narrow.Machines = fsop.OwnHost()
 	}
-	out := []fsstate.Export{narrow}
+	out := []fsop.Export{narrow}
 	if certified != nil { // no gateway gains by claiming a key
 		out = append(out, e)
 		out[1].Machines = certified
@@ -116,7 +115,7 @@ func (d Decision) replace(e fsstate.Export) []fsstate.Export {
 
 // endGain finds callers who have lost an entry, and fall back on one that gives them more. It takes
 // them out of that one, and reports whether it has found any.
-func (d Decision) endGain(before, after []fsstate.Export) (_ []fsstate.Export, found bool) {
+func (d Decision) endGain(before, after []fsop.Export) (_ []fsop.Export, found bool) {
 	old, now := newPolicy(before), newPolicy(after)
 	all := everyone(old, now)
 	for _, dir := range Paths(before) {
@@ -132,7 +131,7 @@ func (d Decision) endGain(before, after []fsstate.Export) (_ []fsstate.Export, f
 }
 
 // without returns the entries that stand for one, except for a host's networks at a front end.
-func (d Decision) without(e fsstate.Export, f fsstate.FrontEnd, host netip.Addr) []fsstate.Export {
+func (d Decision) without(e fsop.Export, f fsop.FrontEnd, host netip.Addr) []fsop.Export {
 	others := e
 	if len(e.FrontEnds) == 0 {
 		others.FrontEnds = d.FrontEnds
@@ -148,38 +147,38 @@ func (d Decision) without(e fsstate.Export, f fsstate.FrontEnd, host netip.Addr)
 	isKnown := slices.Contains(others.FrontEnds, f)
 	others.FrontEnds = withoutFrontEnd(others.FrontEnds, f)
 	if len(others.FrontEnds) == 0 {
-		others.FrontEnds = []fsstate.FrontEnd{fsstate.NoFrontEnd}
+		others.FrontEnds = []fsop.FrontEnd{fsop.NoFrontEnd}
 	}
 	if !isKnown || len(left) == 0 {
-		return []fsstate.Export{others}
+		return []fsop.Export{others}
 	}
-	return []fsstate.Export{others, forCallers(e, f, left)}
+	return []fsop.Export{others, forCallers(e, f, left)}
 }
 
 // Change compares the rights of callers under two policies with the same directories.
 type Change struct{ old, now *policy }
 
 // Compare returns the change from one policy to another.
-func Compare(before, after []fsstate.Export) Change {
+func Compare(before, after []fsop.Export) Change {
 	return Change{newPolicy(before), newPolicy(after)}
 }
 
 // Loses reports whether a host loses a right at a front end.
-func (c Change) Loses(f fsstate.FrontEnd, host netip.Addr) bool {
+func (c Change) Loses(f fsop.FrontEnd, host netip.Addr) bool {
 	return slices.ContainsFunc(Paths(c.old.exports), func(dir string) bool {
 		return !givesNoMore(c.old.applying(dir, f, host), c.now.applying(dir, f, host))
 	})
 }
 
 // Closes reports whether any host but its own loses a right at a front end.
-func (c Change) Closes(f fsstate.FrontEnd) bool {
+func (c Change) Closes(f fsop.FrontEnd) bool {
 	return slices.ContainsFunc(addresses(slices.Concat(c.old.networks, c.now.networks)), func(host netip.Addr) bool {
 		return !host.IsLoopback() && c.Loses(f, host)
 	})
 }
 
 // ServesOthers reports whether any host but its own may use a front end.
-func ServesOthers(exports []fsstate.Export, f fsstate.FrontEnd) bool {
+func ServesOthers(exports []fsop.Export, f fsop.FrontEnd) bool {
 	p := newPolicy(exports)
 	return slices.ContainsFunc(addresses(p.networks), func(host netip.Addr) bool {
 		return !host.IsLoopback() && p.through(f)&p.from(host) != 0

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/fsstate"
 	"bfsd/internal/core/fsop"
 )
 
 // whySuperseded says why nothing of a file counts, by settings that ignore the members in files; ""
 // if it counts.
-func whySuperseded(file []fsstate.Member, s *fsstate.Settings, revoked fsop.Revoked, now fsop.Time) string {
+func whySuperseded(file []fsop.Member, s *fsop.Settings, revoked fsop.Revoked, now fsop.Time) string {
 	if s.Heir(file, now) != nil || !s.Supersedes(file, revoked) {
 		return ""
 	}
@@ -28,14 +27,14 @@ func whySuperseded(file []fsstate.Member, s *fsstate.Settings, revoked fsop.Revo
 // IgnoredEdits describes the entries of a file that differ from the members, by settings that
 // ignore them. It leaves out what signed commands have changed since the file was written. keys are
 // those that commands have replaced.
-func IgnoredEdits(file []fsstate.Member, s *fsstate.Settings, keys []fsstate.MemberKey) (edits []string) {
-	tell := func(c *fsstate.Member, text string) {
+func IgnoredEdits(file []fsop.Member, s *fsop.Settings, keys []fsop.MemberKey) (edits []string) {
+	tell := func(c *fsop.Member, text string) {
 		edits = append(edits, fmt.Sprintf("client %d, %s, %s", c.ID, c.Name, text))
 	}
 	for i := range file {
 		c := &file[i]
 		m := s.Member(c.ID)
-		replaced := slices.ContainsFunc(keys, func(k fsstate.MemberKey) bool { return k.Member == c.ID })
+		replaced := slices.ContainsFunc(keys, func(k fsop.MemberKey) bool { return k.Member == c.ID })
 		switch {
 		case slices.Contains(s.Removed, c.ID):
 		case m == nil:
@@ -48,7 +47,7 @@ func IgnoredEdits(file []fsstate.Member, s *fsstate.Settings, keys []fsstate.Mem
 	}
 	for i := range s.Taken.Members {
 		c := &s.Taken.Members[i]
-		inFile := slices.ContainsFunc(file, func(m fsstate.Member) bool { return m.ID == c.ID })
+		inFile := slices.ContainsFunc(file, func(m fsop.Member) bool { return m.ID == c.ID })
 		if !inFile && s.Member(c.ID) != nil {
 			tell(c, "is missing, but keeps its access, which no file revokes: put it back, or run bfsd gateway remove "+c.Name)
 		}
@@ -56,7 +55,7 @@ func IgnoredEdits(file []fsstate.Member, s *fsstate.Settings, keys []fsstate.Mem
 	return edits
 }
 
-func addCommand(m *fsstate.Member) string {
+func addCommand(m *fsop.Member) string {
 	switch {
 	case m.Operator:
 		return "bfsd operator add"

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/fsstate"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/nfsclient"
+	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"
@@ -27,7 +27,7 @@ func (c *cluster) computedHandle(client *nfsclient.Client, root nfs3.FH) nfs3.FH
 	c.must(err)
 	seed, ino := c.file().Seed, found.Attr.FileID
 	sum := sha256.Sum256(binary.BigEndian.AppendUint64(seed[:], ino))
-	return nfs.AppendHandle(nil, [8]byte(root), fsstate.Handle{Ino: ino, Gen: binary.BigEndian.Uint64(sum[:])})
+	return nfs.AppendHandle(nil, [8]byte(root), fsop.Handle{Ino: ino, Gen: binary.BigEndian.Uint64(sum[:])})
 }
 
 func wantStale(t *testing.T, client *nfsclient.Client, file nfs3.FH) {
