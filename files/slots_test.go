@@ -98,7 +98,7 @@ func TestChangesInFlightSurviveLoweringTheSlots(t *testing.T) {
 	simulate(t, nil, func(t *testing.T, w *world.World) {
 		ctx := kit.Within(t, 2*time.Minute)
 		c := w.Client("one")
-		f := fsclient.Follow(c, fsop.FrontEnd(w.Identity("one").Principal.ID))
+		f := fsclient.Cached(c, fsop.FrontEnd(w.Identity("one").Principal.ID))
 		found, _, err := f.Invoke(ctx, &fsop.Op{Args: &fsop.Resolve{Path: "/"}})
 		kit.Must(t, err, f.Barrier(ctx))
 		root := found.(*fsop.LookupResult).Object

@@ -3,9 +3,9 @@ package fsstate
 import (
 	"fmt"
 
+	records "bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/fsck"
-	records "bfsd/fsstate/internal/history"
 	"bfsd/fsstate/internal/lock"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/replay"
@@ -28,7 +28,7 @@ func Check(s *Snapshot) []error {
 	v.State.Check(v.Reader, report)
 	fsck.Check(v.View, report)
 	replay.Check(v.Reader, &v.State.Super, report)
-	records.Check(v.history(), report)
+	records.Check(v.auditLog(), report)
 	lock.Check(v.locks(), report)
 	member.Check(v.Reader, report)
 	export.Check(v.Reader, report)

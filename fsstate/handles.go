@@ -7,14 +7,14 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// Files from RulesFirst have handles that follow from the public seed. inodes/handles.go says how
+// Files from LevelFirst have handles that follow from the public seed. inodes/handles.go says how
 // a renewal replaces them.
 
 // renewHandles executes fsop.RenewHandles.
 func (fs *FS) renewHandles(_ request, a *fsop.RenewHandles) fsop.Result {
-	var o fsop.RenewalOrder
+	var o fsop.RenewalCommand
 	r := new(fsop.RenewHandlesResult)
-	r.Status = fs.members.DecodeOrder(fsop.RenewalOrderDomain, a.Order, a.Signature, &o)
+	r.Status = fs.members.DecodeCommand(fsop.RenewalCommandDomain, a.Command, a.Signature, &o)
 	switch {
 	case r.Status != fsop.OK:
 	case len(o.Key) != len(fsop.Seed{}):
@@ -44,7 +44,7 @@ func (s *Snapshot) HasComputableHandles() bool { return checkHandles(s.view().Vi
 // from Refound, if any can be computed. That is also so after a Salvage without the superblock.
 // key must be random.
 func (fs *FS) RenewComputableHandles(key fsop.Seed) {
-	if fs.state.Rules >= fsop.RulesRenewal && fs.view().HasComputableHandles() {
+	if fs.state.FeatureLevel >= fsop.LevelRenewal && fs.view().HasComputableHandles() {
 		fs.files.RenewHandles(key)
 		fs.flush()
 	}

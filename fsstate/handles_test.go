@@ -13,8 +13,8 @@ import (
 var renewalKey = fsop.Seed{'k', 'e', 'y'}
 
 func signedRenewal(key []byte) *fsop.RenewHandles {
-	order := fsop.AppendValue(nil, &fsop.RenewalOrder{Key: key})
-	return &fsop.RenewHandles{Order: order, Signature: hashSignature(fsop.RenewalOrderDomain, order)}
+	command := fsop.AppendValue(nil, &fsop.RenewalCommand{Key: key})
+	return &fsop.RenewHandles{Command: command, Signature: hashSignature(fsop.RenewalCommandDomain, command)}
 }
 
 // computedHandle is what a reader of cluster.toml can make of an inode number.
@@ -30,7 +30,7 @@ func upgradedWorld(t *testing.T) (w *world, dir, file fsop.Handle) {
 	dir = w.mkdir(alice, w.root(), "closed", 0o700)
 	file = w.create(alice, dir, "file", 0o666)
 	w.write(alice, file, 0, "content")
-	w.fs.Raise(fsop.RulesNewest)
+	w.fs.Raise(fsop.LevelNewest)
 	return w, dir, file
 }
 
@@ -89,7 +89,7 @@ func TestARenewalNeedsAnOperatorAKeyAndItsFeatureLevel(t *testing.T) {
 	w.renewHandles()
 	w.refuses(superuser, fsop.ENOTSYNC, signedRenewal(make([]byte, len(fsop.Seed{}))))
 
-	earlier := newWorld(t, Config{Rules: fsop.RulesRenewal - 1, Signed: hashSigned})
+	earlier := newWorld(t, Config{FeatureLevel: fsop.LevelRenewal - 1, Signed: hashSigned})
 	earlier.refuses(superuser, fsop.EBADOP, signedRenewal(renewalKey[:]))
 }
 
@@ -153,7 +153,7 @@ func TestCachesGetOnlyRenewedHandles(t *testing.T) {
 	}
 	file := w.wantRenewed()
 	for _, observes := range []bool{false, true} {
-		c, fill := NewCopy(), &fsop.Fill{Object: file, Begin: true}
+		c, fill := NewCache(), &fsop.Fill{Object: file, Begin: true}
 		var ask fsop.Args = fill
 		if observes {
 			ask = &fsop.Observe{Object: file, Begin: true}
@@ -198,7 +198,7 @@ func (w *world) salvaged(lost []byte) *world {
 	if err != nil || !rebuilt {
 		w.Fatalf("rebuilt: %v, %v", rebuilt, err)
 	}
-	kit.Must(w, fs.Refound(Config{Rules: fsop.RulesNewest}, func(id fsop.FrontEnd) fsop.FrontEnd { return id }))
+	kit.Must(w, fs.Refound(Config{FeatureLevel: fsop.LevelNewest}, func(id fsop.FrontEnd) fsop.FrontEnd { return id }))
 	fs.RenewComputableHandles(fsop.Seed{2})
 	return &world{TB: w.TB, fs: fs, now: w.now}
 }
@@ -219,18 +219,18 @@ func TestSalvageBringsNoComputableHandleBack(t *testing.T) {
 
 // Any first state derives the generations of its exports from the seed.
 func TestAStateThatBeganLaterNeedsNoRenewal(t *testing.T) {
-	for rules := fsop.RulesData; rules <= fsop.RulesNewest; rules++ {
-		w := newWorld(t, Config{Rules: rules, Signed: hashSigned, Exports: []fsop.Export{{Path: "/"}, {Path: "/a/b"}}})
+	for level := fsop.LevelData; level <= fsop.LevelNewest; level++ {
+		w := newWorld(t, Config{FeatureLevel: level, Signed: hashSigned, Exports: []fsop.Export{{Path: "/"}, {Path: "/a/b"}}})
 		w.connection(1, 1, 1).call("10.0.0.1", 1, &fsop.Create{Dir: w.root(), Name: "file"})
 		w.walkTo(superuser, w.root(), "file")
 		touch := fsop.SetAttrs{Atime: fsop.SetTime{How: fsop.TimeServer}}
 		w.now += fsop.Day
 		must[*fsop.SetAttrResult](w, superuser, &fsop.SetAttr{Object: w.walkTo(superuser, w.root(), "a/b"), Set: touch})
-		w.fs.Raise(fsop.RulesNewest)
+		w.fs.Raise(fsop.LevelNewest)
 		before := w.fs.Root()
 		w.fs.RenewComputableHandles(renewalKey)
 		if w.fs.Root() != before || w.needsRenewal() {
-			t.Errorf("a state that began at feature level %d needs a renewal", rules)
+			t.Errorf("a state that began at feature level %d needs a renewal", level)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestOldFilesAreFoundBehindRestoredDirectories(t *testing.T) {
 		w.mkdir(alice, w.root(), name, 0o755)
 	}
 	w.create(alice, w.root(), "file", 0o644)
-	w.fs.Raise(fsop.RulesNewest)
+	w.fs.Raise(fsop.LevelNewest)
 	w.takeSnapshot("s")
 	for _, name := range names {
 		must[*fsop.RemoveResult](w, alice, &fsop.Rmdir{Dir: w.root(), Name: name})

@@ -17,8 +17,8 @@ type loss struct {
 	xid          uint32
 }
 
-func newLoss(t *testing.T, rules fsop.Rules, via string) *loss {
-	w := newWorld(t, Config{Duplicates: 16, Rules: rules})
+func newLoss(t *testing.T, level fsop.FeatureLevel, via string) *loss {
+	w := newWorld(t, Config{Duplicates: 16, FeatureLevel: level})
 	s := &loss{world: w, host: w.locker("1", 1), next: w.locker("2", 2)}
 	s.file, s.second = w.create(alice, w.root(), "f", 0o666), w.create(alice, w.root(), "g", 0o666)
 	s.host.owner.Client.Via = via
@@ -53,7 +53,7 @@ func (s *loss) changes(args fsop.Args) fsop.Status {
 }
 
 func TestAHostThatHasLostItsLocksCannotChangeTheFiles(t *testing.T) {
-	s := newLoss(t, fsop.RulesNewest, "")
+	s := newLoss(t, fsop.LevelNewest, "")
 	expect := func(what string, got, want fsop.Status) {
 		t.Helper()
 		if got != want {
@@ -77,17 +77,17 @@ func TestAHostThatHasLostItsLocksCannotChangeTheFiles(t *testing.T) {
 	expect("by NFS 4", s.call(fsop.FirstGateway, &fsop.Arrival{Client: fsop.LockClient{Name: fsop.LockLeased + "a"}}, s.host.machine, "1", write), fsop.OK)
 	expect("a Go program at its address", s.fs.Apply(&fsop.Op{Cred: alice, Machine: s.host.machine, Args: write}, s.now).Code(), fsop.OK)
 
-	s = newLoss(t, fsop.RulesNewest, fsop.GatewayVia(fsop.FirstGateway)).lose()
+	s = newLoss(t, fsop.LevelNewest, fsop.GatewayVia(fsop.FirstGateway)).lose()
 	expect("through its own gateway", s.changes(writeTo(s.file)), fsop.ENOTHELD)
 	expect("its clone, through another", s.call(fsop.FirstGateway+1, nil, s.host.machine, "1", writeTo(s.file)), fsop.OK)
 
-	s = newLoss(t, fsop.RulesNewest, "")
+	s = newLoss(t, fsop.LevelNewest, "")
 	s.host.want(fsop.OK, &fsop.Share{Object: s.second, Owner: s.host.owner, Deny: fsop.ShareMask})
 	s.watches(fsop.LockSilence + fsop.LockExpiry)
 	s.next.want(fsop.OK, &fsop.Share{Object: s.second, Owner: s.next.owner, Access: fsop.ShareRead})
 	expect("after a loss to a reservation", s.changes(writeTo(s.file)), fsop.ENOTHELD)
 
-	s = newLoss(t, fsop.RulesLostLocks-1, "").lose()
+	s = newLoss(t, fsop.LevelLostLocks-1, "").lose()
 	expect("at the level before", s.changes(writeTo(s.file)), fsop.OK)
 }
 
@@ -137,7 +137,7 @@ func TestTheRefusalEndsWhenTheHostNoLongerReliesOnItsLock(t *testing.T) {
 			s.next.takes(s.second, 0, 0)
 		}},
 	} {
-		s := newLoss(t, fsop.RulesNewest, "").lose()
+		s := newLoss(t, fsop.LevelNewest, "").lose()
 		tc.do(s)
 		if got := s.changes(writeTo(s.file)); got != tc.want {
 			t.Errorf("a write after %s: status %d, want %d", tc.name, got, tc.want)
@@ -146,7 +146,7 @@ func TestTheRefusalEndsWhenTheHostNoLongerReliesOnItsLock(t *testing.T) {
 }
 
 func TestLostLocksAreBounded(t *testing.T) {
-	s := newLoss(t, fsop.RulesNewest, "").lose()
+	s := newLoss(t, fsop.LevelNewest, "").lose()
 	s.next.takes(s.file, 0, 0)
 	if listed := s.fs.view().locks().List(&fsop.ListLocks{}).Locks; len(listed) != 1 {
 		t.Errorf("the list has lost locks: %+v", listed)

@@ -9,17 +9,17 @@ import (
 func TestAMarkedAddressCountsAsTheOwnHostFromItsLevelOn(t *testing.T) {
 	const own, other = "10.0.0.1", "10.0.0.2"
 	for _, tc := range []struct {
-		level   fsop.Rules
+		level   fsop.FeatureLevel
 		machine string
 		want    fsop.Status
 	}{
-		{fsop.RulesClosed, "127.0.0.1", fsop.OK},
-		{fsop.RulesClosed, fsop.MarkOwnHost(own), fsop.OK},
-		{fsop.RulesClosed, own, fsop.EACCES},
-		{fsop.RulesClosed, other, fsop.EACCES},
-		{fsop.RulesClosed - 1, fsop.MarkOwnHost(own), fsop.EACCES}, // as release 0.11 answers
+		{fsop.LevelClosed, "127.0.0.1", fsop.OK},
+		{fsop.LevelClosed, fsop.MarkOwnHost(own), fsop.OK},
+		{fsop.LevelClosed, own, fsop.EACCES},
+		{fsop.LevelClosed, other, fsop.EACCES},
+		{fsop.LevelClosed - 1, fsop.MarkOwnHost(own), fsop.EACCES}, // as release 0.11 answers
 	} {
-		w := newWorld(t, Config{Rules: tc.level, Exports: []fsop.Export{{Path: "/", Machines: fsop.OwnHost()}}})
+		w := newWorld(t, Config{FeatureLevel: tc.level, Exports: []fsop.Export{{Path: "/", Machines: fsop.OwnHost()}}})
 		if got := w.as(fsop.FirstGateway, tc.machine, superuser, &fsop.Resolve{Path: "/"}).Code(); got != tc.want {
 			t.Errorf("level %d, from %s: status %d, want %d", tc.level, tc.machine, got, tc.want)
 		}
@@ -43,8 +43,8 @@ func TestTheMarkIsNoPartOfAHostsName(t *testing.T) {
 
 // Such a command comes from the program of an earlier release.
 func TestACommandWithoutMachinesOpensNothing(t *testing.T) {
-	for level, want := range map[fsop.Rules]fsop.Status{fsop.RulesClosed - 1: fsop.OK, fsop.RulesClosed: fsop.EACCES} {
-		w := newSnapshotWorld(t, Config{Rules: level})
+	for level, want := range map[fsop.FeatureLevel]fsop.Status{fsop.LevelClosed - 1: fsop.OK, fsop.LevelClosed: fsop.EACCES} {
+		w := newSnapshotWorld(t, Config{FeatureLevel: level})
 		w.setExports([]fsop.Export{{Path: "/"}})
 		if got := w.as(fsop.FirstGateway, "10.0.0.2", superuser, &fsop.Resolve{Path: "/"}).Code(); got != want {
 			t.Errorf("level %d: another host gets status %d, want %d", level, got, want)

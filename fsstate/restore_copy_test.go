@@ -43,7 +43,7 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 			w := newSnapshotWorld(t, Config{})
 			w.sh(teamFiles + ";" + c.before + "; snapshot s;" + c.after)
 			to := cmp.Or(c.to, "/open/old")
-			w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d/e", To: to, Undo: "undo"}})
+			w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/d/e", To: to, Undo: "undo"}})
 			w.keepUp()
 			if got := strings.ReplaceAll(strings.Join(w.restoreNotes("s"), " "), "closed ", ""); got != c.closed || w.restoreProgress().Skipped > 0 {
 				t.Errorf("the restore has closed %q, want %q: %+v", got, c.closed, w.restoreProgress())
@@ -69,7 +69,7 @@ func TestACopyIsNoMoreOpenThanItsSource(t *testing.T) {
 func TestACopyOfOneFileIsNoMoreOpenThanItsSource(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; ln /d/e/f /private/f; chmod 700 /d; snapshot s; chmod 755 /d")
-	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d/e/f", To: "/open/f", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/d/e/f", To: "/open/f", Undo: "undo"}})
 	w.keepUp()
 	if w.mayRead(bob, "/open/f") || !w.mayRead(alice, "/open/f") {
 		t.Errorf("the copy has %+v", w.attr(w.at("/open/f")))

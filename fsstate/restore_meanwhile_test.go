@@ -28,12 +28,12 @@ func TestARestoreKeepsAndNamesWhatUsersChangeMeanwhile(t *testing.T) {
 		{"write /d/e/x; rm /d/e/x", "chmod 700 /d/e", "kept /d/e"},
 		{"write /d/e/x; rm /d/e/x", "write /d/e/new; write /open/new", ""},
 	} {
-		for _, level := range []fsop.Rules{fsop.RulesToday - 1, fsop.RulesNewest} { // the first rises after the restore has begun
+		for _, level := range []fsop.FeatureLevel{fsop.LevelToday - 1, fsop.LevelNewest} { // the first rises after the restore has begun
 			t.Run(fmt.Sprint(c.damage, "|", c.meanwhile, "|", level), func(t *testing.T) {
-				w := newSnapshotWorld(t, Config{Rules: level})
+				w := newSnapshotWorld(t, Config{FeatureLevel: level})
 				w.sh(teamFiles + "; snapshot s;" + c.damage)
-				w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
-				w.fs.Raise(fsop.RulesNewest)
+				w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/d", Undo: "undo"}})
+				w.fs.Raise(fsop.LevelNewest)
 				w.sh(c.meanwhile)
 				before := w.tree("/")
 				w.keepUp()
@@ -58,7 +58,7 @@ func TestARestoreKeepsAndNamesWhatUsersChangeMeanwhile(t *testing.T) {
 func TestAFileThatIsChangedAndRemovedDuringARestoreReturnsWhole(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; snapshot s")
-	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/d", Undo: "undo"}})
 	w.sh("write /d/e/f; rm /d/e/f")
 	w.keepUp()
 	if got, want := w.read(w.at("/d/e/f"), 0, 99), w.read(w.at("/.snapshot/s/d/e/f"), 0, 99); got != want {
@@ -69,7 +69,7 @@ func TestAFileThatIsChangedAndRemovedDuringARestoreReturnsWhole(t *testing.T) {
 func TestARestoreNamesACopyWhoseDirectoryHasGone(t *testing.T) {
 	w := newSnapshotWorld(t, Config{})
 	w.sh(teamFiles + "; snapshot s")
-	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/d", To: "/open/copy", Undo: "undo"}})
+	w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/d", To: "/open/copy", Undo: "undo"}})
 	w.sh("rmdir /open")
 	w.keepUp()
 	if got := w.restoreNotes("s"); !slices.Equal(got, []string{"missing /d"}) {

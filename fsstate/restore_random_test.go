@@ -262,18 +262,18 @@ func (o *office) remove(file string) {
 }
 
 func (o *office) restoreBesideUsers() {
-	order := fsop.RestoreOrder{Snapshot: oneIn(o, o.snapshots...), Undo: strings.TrimSpace(o.word())}
-	source := "/.snapshot/" + order.Snapshot
-	some := oneIn(o, slices.Sorted(maps.Keys(o.past[order.Snapshot]))...)
-	order.Path, o.past[order.Undo] = oneIn(o, "/", some, path.Dir(some)), o.tree("/")
-	if o.IntN(2) == 0 && len(o.past[order.Undo]) < 70 {
-		order.To = path.Join(oneIn(o, o.places()[fsop.TypeDirectory]...), "copy"+order.Undo)
+	command := fsop.RestoreCommand{Snapshot: oneIn(o, o.snapshots...), Undo: strings.TrimSpace(o.word())}
+	source := "/.snapshot/" + command.Snapshot
+	some := oneIn(o, slices.Sorted(maps.Keys(o.past[command.Snapshot]))...)
+	command.Path, o.past[command.Undo] = oneIn(o, "/", some, path.Dir(some)), o.tree("/")
+	if o.IntN(2) == 0 && len(o.past[command.Undo]) < 70 {
+		command.To = path.Join(oneIn(o, o.places()[fsop.TypeDirectory]...), "copy"+command.Undo)
 	}
-	o.tell("restore", order)
-	if o.do(superuser, signedSnapshotCommand(o.fs, fsop.SnapshotCommand{Restore: &order})).Code() != fsop.OK {
+	o.tell("restore", command)
+	if o.do(superuser, signedSnapshotCommand(o.fs, fsop.SnapshotCommand{Restore: &command})).Code() != fsop.OK {
 		return
 	}
-	o.snapshots, o.target = append(o.snapshots, order.Undo), order.To
+	o.snapshots, o.target = append(o.snapshots, command.Undo), command.To
 	checked := map[string]bool{}
 	for o.restoreProgress().State.Running() {
 		for range oneIn(o, 0, 1, 4) {
@@ -281,22 +281,22 @@ func (o *office) restoreBesideUsers() {
 		}
 		o.tell("step")
 		o.fs.Apply(&fsop.Op{Args: &fsop.Upkeep{}}, o.now) // at the same time, so the step is short
-		if order.To != "" {
-			o.checkCopies(path.Join(source, order.Path), checked)
+		if command.To != "" {
+			o.checkCopies(path.Join(source, command.Path), checked)
 		}
 	}
 	o.sound()
 	o.target = ""
 	o.counts["kept"] += int(o.restoreProgress().Skipped)
-	o.checkWrites(order.Undo)
-	o.noteForks(source, order)
+	o.checkWrites(command.Undo)
+	o.noteForks(source, command)
 }
 
 // noteForks ends the tracing of the documents that a restore may have doubled, or replaced by an older file.
-func (o *office) noteForks(source string, order fsop.RestoreOrder) {
-	for _, top := range []string{source, "/.snapshot/" + order.Undo} {
+func (o *office) noteForks(source string, command fsop.RestoreCommand) {
+	for _, top := range []string{source, "/.snapshot/" + command.Undo} {
 		for p, a := range o.tree(top) {
-			if a.Type == fsop.TypeRegular && wideWithin(p, order.Path) {
+			if a.Type == fsop.TypeRegular && wideWithin(p, command.Path) {
 				o.forked[o.document(handleIn(a))] = true
 			}
 		}
@@ -378,7 +378,7 @@ func (o *office) checkReader(u fsop.Cred, old string, a fsop.Attr, same, today [
 	}
 	h, reached := o.reach(u, old)
 	if !reached {
-		o.byOldRules(func() { _, reached = o.reach(u, old) })
+		o.byOldLevel(func() { _, reached = o.reach(u, old) })
 		if reached {
 			o.fail("user %d no longer gets to %s", u.UID, old)
 		}
@@ -386,7 +386,7 @@ func (o *office) checkReader(u fsop.Cred, old string, a fsop.Attr, same, today [
 	}
 	reads := o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK
 	var couldThen, closed bool
-	o.byOldRules(func() { couldThen = o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK })
+	o.byOldLevel(func() { couldThen = o.do(u, &fsop.Read{Object: h}).Code() == fsop.OK })
 	switch {
 	case same != nil:
 		closed = !readsAny(same)
@@ -412,9 +412,9 @@ func (o *office) checkReader(u fsop.Cred, old string, a fsop.Attr, same, today [
 	}
 }
 
-// byOldRules reads with only the permissions of the snapshots' time.
-func (o *office) byOldRules(read func()) {
-	o.fs.state.Rules = fsop.RulesToday - 1
+// byOldLevel reads with only the permissions of the snapshots' time.
+func (o *office) byOldLevel(read func()) {
+	o.fs.state.FeatureLevel = fsop.LevelToday - 1
 	read()
-	o.fs.state.Rules = fsop.RulesNewest
+	o.fs.state.FeatureLevel = fsop.LevelNewest
 }

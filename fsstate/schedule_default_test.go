@@ -24,15 +24,15 @@ func (w *world) visitEachHour(end fsop.Time, before func()) {
 }
 
 func TestFridaysFilesAreInASnapshotOnTuesdayMorning(t *testing.T) {
-	for _, born := range []fsop.Rules{fsop.RulesLongSchedule - 1, fsop.RulesNewest} {
-		w := newSnapshotWorld(t, Config{Rules: born, Schedule: born.DefaultSchedule()})
+	for _, born := range []fsop.FeatureLevel{fsop.LevelLongSchedule - 1, fsop.LevelNewest} {
+		w := newSnapshotWorld(t, Config{FeatureLevel: born, Schedule: born.DefaultSchedule()})
 		waitUntil := func(text string) { w.visitEachHour(utc(t, text), func() {}) }
 		w.now = utc(t, "2026-12-30 23:30")
 		root := w.root()
 		record := w.create(alice, root, "record", 0o644)
 		w.write(alice, record, 0, "genuine")
 		waitUntil("2027-01-08 12:00")
-		w.fs.Raise(fsop.RulesNewest)
+		w.fs.Raise(fsop.LevelNewest)
 		waitUntil("2027-01-08 17:59")
 		w.write(alice, w.create(alice, root, "release", 0o644), 0, "genuine")
 		waitUntil("2027-01-08 18:30")
@@ -54,21 +54,21 @@ func TestFridaysFilesAreInASnapshotOnTuesdayMorning(t *testing.T) {
 }
 
 func TestOnlyTheEarlierDefaultScheduleIsUpgraded(t *testing.T) {
-	const old = fsop.RulesLongSchedule - 1
+	const old = fsop.LevelLongSchedule - 1
 	upgrades := map[string]func(*FS){
-		"an upgrade": func(fs *FS) { fs.Raise(fsop.RulesNewest) },
+		"an upgrade": func(fs *FS) { fs.Raise(fsop.LevelNewest) },
 		"a restored backup": func(fs *FS) {
-			kit.Must(t, fs.Refound(Config{Rules: fsop.RulesNewest}, func(f fsop.FrontEnd) fsop.FrontEnd { return f }))
+			kit.Must(t, fs.Refound(Config{FeatureLevel: fsop.LevelNewest}, func(f fsop.FrontEnd) fsop.FrontEnd { return f }))
 		},
 	}
 	for _, c := range []struct {
-		level    fsop.Rules
+		level    fsop.FeatureLevel
 		schedule fsop.Schedule
 		upgraded bool
 	}{
 		{old, shortSchedule, true},
-		{fsop.RulesSnapshots, shortSchedule, true},
-		{fsop.RulesLongSchedule, shortSchedule, false},
+		{fsop.LevelSnapshots, shortSchedule, true},
+		{fsop.LevelLongSchedule, shortSchedule, false},
 		{old, fsop.Schedule{Hourly: 6, Daily: 2}, false},
 		{old, fsop.Schedule{}, false},
 		{old, fsop.Schedule{Every: 1800, Hourly: 6, Daily: 2}, false},
@@ -77,8 +77,8 @@ func TestOnlyTheEarlierDefaultScheduleIsUpgraded(t *testing.T) {
 		{old, fsop.Schedule{Every: 3600, Hourly: 6, Daily: 2, Weekly: 1}, false},
 	} {
 		for how, upgrade := range upgrades {
-			w := newSnapshotWorld(t, Config{Rules: c.level})
-			must[*fsop.SetSnapshotsResult](w, superuser, signedSnapshotOrder(w.fs, fsop.SnapshotOrder{Schedule: &c.schedule}))
+			w := newSnapshotWorld(t, Config{FeatureLevel: c.level})
+			must[*fsop.SetSnapshotsResult](w, superuser, signedSnapshotSetCommand(w.fs, fsop.SnapshotSetCommand{Schedule: &c.schedule}))
 			want := *w.fs.view().GetSnapshots()
 			if c.upgraded {
 				want.Schedule = longSchedule
@@ -94,14 +94,14 @@ func TestOnlyTheEarlierDefaultScheduleIsUpgraded(t *testing.T) {
 
 // A replica of an earlier release computes these states, too.
 func TestEarlierLevelsKeepTheirDefaultSchedule(t *testing.T) {
-	w := newSnapshotWorld(t, Config{Rules: fsop.RulesSnapshots, Schedule: shortSchedule})
-	for level := fsop.RulesSnapshots; level < fsop.RulesLongSchedule; level++ {
+	w := newSnapshotWorld(t, Config{FeatureLevel: fsop.LevelSnapshots, Schedule: shortSchedule})
+	for level := fsop.LevelSnapshots; level < fsop.LevelLongSchedule; level++ {
 		w.fs.Raise(level)
 		if got := w.fs.state.Snapshots.Schedule; got != shortSchedule || level.DefaultSchedule() != shortSchedule {
 			t.Errorf("level %d has %+v, and begins with %+v", level, got, level.DefaultSchedule())
 		}
 	}
-	if got := (fsop.RulesSnapshots - 1).DefaultSchedule(); got != (fsop.Schedule{}) {
+	if got := (fsop.LevelSnapshots - 1).DefaultSchedule(); got != (fsop.Schedule{}) {
 		t.Errorf("a level without snapshots begins with %+v", got)
 	}
 }

@@ -104,14 +104,14 @@ func (w *world) runWords(command string, args []string) {
 	case "expire":
 		w.deleteSnapshots(args...)
 	case "restore": // from the snapshot s
-		order := fsop.RestoreOrder{Snapshot: "s", Path: args[0], Undo: "undo"}
+		order := fsop.RestoreCommand{Snapshot: "s", Path: args[0], Undo: "undo"}
 		if last != order.Path {
 			order.To = last
 		}
 		w.command(fsop.SnapshotCommand{Restore: &order})
 		w.keepUp()
 	case "raise":
-		w.fs.Raise(fsop.Rules(*number(10)))
+		w.fs.Raise(fsop.FeatureLevel(*number(10)))
 	default:
 		w.Fatalf("no command %s", command)
 	}

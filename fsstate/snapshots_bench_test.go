@@ -22,7 +22,7 @@ var benchDamage = []struct {
 }
 
 func damagedWorld(b *testing.B, damage func(*world, placedFile)) (*world, []placedFile) {
-	w := newSnapshotWorld(b, Config{Exports: []fsop.Export{{Path: "/"}}, History: true})
+	w := newSnapshotWorld(b, Config{Exports: []fsop.Export{{Path: "/"}}, AuditLog: true})
 	all := w.makeTree("top", benchFiles, 100)
 	w.takeSnapshot("s")
 	for _, f := range all {
@@ -62,7 +62,7 @@ func BenchmarkRestoring(b *testing.B) {
 				damaged.Root()
 				for b.Loop() {
 					w.fs.Rollback(damaged)
-					w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/top", To: to, Undo: "undo"}})
+					w.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/top", To: to, Undo: "undo"}})
 					for steps = 1; must[*fsop.UpkeepResult](w, superuser, &fsop.Upkeep{}).More; steps++ {
 						if steps%128 == 0 {
 							w.fs.Root()

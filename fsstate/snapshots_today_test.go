@@ -138,7 +138,7 @@ func TestFilesThatWentBeforeTheUpgradeNeedTodaysPermissionToo(t *testing.T) {
 
 		"chmod 600 /d/e/f": "both", // replicas of the last release answer, too
 	} {
-		t.Run(story, func(t *testing.T) { wantReaders(t, Config{Rules: fsop.RulesToday - 1}, story, readers) })
+		t.Run(story, func(t *testing.T) { wantReaders(t, Config{FeatureLevel: fsop.LevelToday - 1}, story, readers) })
 	}
 }
 

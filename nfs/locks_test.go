@@ -198,7 +198,7 @@ func TestAHostThatWasSilentForADayCannotWriteUnderItsLostLock(t *testing.T) {
 	var hours atomic.Int64
 	now := func() time.Time { return time.Unix(1_700_000_000+3600*hours.Load(), 0) }
 	e := start(t, withLocks, func(_ *nfs.Config, s *spy) {
-		s.Backend = nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsop.RulesNewest}), now)
+		s.Backend = nfs.NewLocal(fsstate.New(fsstate.Config{Mode: 0o777, FeatureLevel: fsop.LevelNewest}), now)
 	})
 	c, f := e.dialRPC(), e.file("f", "data")
 	lock := func(host string) *nlm.LockArgs {

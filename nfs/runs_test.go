@@ -21,7 +21,7 @@ import (
 // startNewest starts a front end with locks at the newest feature level.
 func startNewest(t *testing.T, via string) *env {
 	t.Helper()
-	return startWith(t, fsstate.Config{Rules: fsop.RulesNewest}, func(cfg *nfs.Config, _ *spy) {
+	return startWith(t, fsstate.Config{FeatureLevel: fsop.LevelNewest}, func(cfg *nfs.Config, _ *spy) {
 		cfg.Locks = &nfs.LockConfig{Front: "test", Via: via}
 	})
 }

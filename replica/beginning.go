@@ -15,7 +15,7 @@ func (st *storage) loadBeginning() error {
 		defer s.Release()
 		return st.store.KeepBeginning(s.Root(), func(emit func(key, value []byte) error) error { return s.Diff(nil, emit) })
 	}
-	if err := st.service.Load(st.store.BeginningPages); errors.Is(err, ErrRules) {
+	if err := st.service.Load(st.store.BeginningPages); errors.Is(err, ErrLevel) {
 		return err
 	} else if err != nil {
 		return st.store.Unusable("the state that the log begins with: %w", err)

@@ -97,7 +97,7 @@ func (s *sender) emitAll(m auth.Verified) {
 			late := cmp.Or(s.faulty.late, s.cluster.Tunables.ViewChangeTimeout()*4/5)
 			time.AfterFunc(late, func() { s.send(peer, m.Raw()) })
 		case lie != nil:
-			sealed, err := s.verifier.Seal(lie)
+			sealed, err := s.verifier.Sign(lie)
 			if err != nil {
 				panic(fmt.Sprintf("replica: sealing a lie: %v", err))
 			}

@@ -132,10 +132,10 @@ func (defaults) KeyNumber(wire.ClientID) (uint32, bool) { return 0, false }
 func (defaults) RefuseKey([]byte) []byte                { return nil }
 func (defaults) MembersVersion() uint64                 { return 0 }
 func (defaults) Members() []config.Client               { return nil }
-func (defaults) Rules() uint32                          { return 0 }
-func (defaults) SupportedRules() uint32                 { return 0 }
-func (defaults) ReadyRules() uint32                     { return 0 }
-func (defaults) AllowRules(_, _ uint32)                 {}
-func (defaults) ChoiceRules([]byte) uint32              { return 0 }
+func (defaults) FeatureLevel() uint32                   { return 0 }
+func (defaults) SupportedLevel() uint32                 { return 0 }
+func (defaults) ReadyLevel() uint32                     { return 0 }
+func (defaults) AllowLevel(_, _ uint32)                 {}
+func (defaults) ChoiceLevel([]byte) uint32              { return 0 }
 func (defaults) ChoiceTime([]byte) int64                { return 0 }
 func (defaults) Clock() int64                           { return 0 }

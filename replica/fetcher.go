@@ -79,7 +79,7 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	if ctx.Err() != nil || errors.Is(err, ErrReopen) {
 		return nil
 	}
-	if errors.Is(err, ErrRules) {
+	if errors.Is(err, ErrLevel) {
 		f.outdated(err)
 		return nil
 	}

@@ -39,7 +39,7 @@ func SignGenesis(cluster *config.Cluster, ids []auth.Identity, at wire.Checkpoin
 			return nil, fmt.Errorf("signing the first state of a cluster: %w", err)
 		}
 		c := &wire.Checkpoint{Seq: at.Seq, Root: at.Root, Replica: wire.ReplicaID(id.Principal.ID)}
-		if _, err := auth.NewVerifier(id.Principal, cluster.N(), keys).Seal(c); err != nil {
+		if _, err := auth.NewVerifier(id.Principal, cluster.N(), keys).Sign(c); err != nil {
 			return nil, fmt.Errorf("signing the first state of a cluster: %w", err)
 		}
 		proof = append(proof, c)

@@ -147,7 +147,7 @@ func (j *newcomer) follow(ctx context.Context, cluster *config.Cluster) error {
 	for lasts.Err() == nil {
 		next := time.After(joinPoll)
 		switch err := j.catchUp(lasts, remote); {
-		case errors.Is(err, ErrRules):
+		case errors.Is(err, ErrLevel):
 			return fmt.Errorf("%w; install the release that the others run", err)
 		case err != nil:
 			j.log.Debug("state not fetched", "replica", j.self, "err", err)

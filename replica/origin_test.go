@@ -346,7 +346,7 @@ func TestANewcomerKeepsTheStoreOfAnotherBeginning(t *testing.T) {
 		}
 		newcomer := m.w.Newcomer(3)
 		newcomer.Disk.Set(func(s *crashdisk.State) { s.Content = m.survivors[0].Disk.State().Content })
-		m.w.Propose(func(plan *epoch.Order) { plan.Replicas[3] = newcomer.Planned })
+		m.w.Propose(func(plan *epoch.Change) { plan.Replicas[3] = newcomer.Planned })
 		m.survivors = []*world.Replica{newcomer}
 		m.returnTwice()
 	})

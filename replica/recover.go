@@ -36,7 +36,7 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 	so := store.Options{
 		Dir: o.StoreDir, Durability: store.Durability(st.cluster.Durability), Owner: StoreOwner(st.cluster, st.self), FS: o.StoreFS,
 		Epoch: st.cluster.Epoch.Number, LeavesEpoch: leavesEpoch,
-		Rules: st.service.SupportedRules(), Log: st.log, Damaged: func(err error) { st.mends.rewrite(nil, err) }, Fatal: func(err error) {
+		FeatureLevel: st.service.SupportedLevel(), Log: st.log, Damaged: func(err error) { st.mends.rewrite(nil, err) }, Fatal: func(err error) {
 			st.storeFailed(err)
 			select { // the caller must not continue as if the write had succeeded
 			case <-st.done:
@@ -76,7 +76,7 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
 	st.store, err = store.Open(so)
 	switch {
-	case errors.Is(err, store.ErrRules), errors.Is(err, ErrBegunTwice), errors.Is(err, ErrRetired), errors.Is(err, errStopped):
+	case errors.Is(err, store.ErrLevel), errors.Is(err, ErrBegunTwice), errors.Is(err, ErrRetired), errors.Is(err, errStopped):
 		return rec, nil, fmt.Errorf("replica %d: %w", st.self, err)
 	case errors.Is(err, store.ErrEpoch):
 		return rec, nil, fmt.Errorf("replica %d: %w; its chain of epochs is lost: keep the store, and start the replica when it reaches "+
@@ -139,7 +139,7 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 		return rec, nil, err
 	}
 	st.loading.Begin(observe.RejoinLoading, meta.Size)
-	if err := st.layout.load(meta); errors.Is(err, ErrRules) || store.IsUnread(err) {
+	if err := st.layout.load(meta); errors.Is(err, ErrLevel) || store.IsUnread(err) {
 		return rec, nil, err
 	} else if err != nil {
 		st.lacks(meta.Seq, err)

@@ -34,7 +34,7 @@ func certificate(t testing.TB) (*epochNode, []byte) {
 		}
 		verifier := auth.NewVerifier(keys.Self(), 4, keys)
 		c := &wire.Checkpoint{Seq: certified.Seq, Root: certified.Root, Replica: wire.ReplicaID(i)}
-		if _, err := verifier.Seal(c); err != nil {
+		if _, err := verifier.Sign(c); err != nil {
 			t.Fatal(err)
 		}
 		proof = append(proof, c)

@@ -61,13 +61,13 @@ func (s *sealer) sign(d *Driver) bool {
 	if stored, _ := d.states.Newest(); stored.At != end {
 		return false
 	}
-	if d.followers.promised() {
+	if d.leases.promised() {
 		return false
 	}
 	s.link = &epoch.Link{Signed: *d.service.Ending(), Seq: end.Seq, Root: [32]byte(end.Root)}
 	s.own = &wire.Seal{Replica: d.self, Seq: end.Seq, Root: end.Root, Signature: s.link.Seal(d.self, s.signer).Signature}
 	s.heard[d.self] = s.own // verified like the others: the order may name another key
-	d.log.Info("epoch sealed", "replica", d.self, "epoch", s.link.Order.Epoch-1, "checkpoint", end.Seq)
+	d.log.Info("epoch sealed", "replica", d.self, "epoch", s.link.Change.Epoch-1, "checkpoint", end.Seq)
 	return true
 }
 

@@ -34,7 +34,7 @@ func (n *Node) Status(ctx context.Context) (observe.Status, error) {
 		info := e.driver.core.Info()
 		n.observer.Look(e.driver.core)
 		s = e.coreStatus(&info)
-		s.Active, s.Muted = info.Active, e.driver.followers.muted()
+		s.Active, s.Muted = info.Active, e.driver.leases.muted()
 		if s.Fetching = e.driver.core.LacksState(); !s.Fetching {
 			s.Epoch.Ending = n.service.Ending() != nil
 		}
@@ -100,8 +100,8 @@ func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 	s.Suspicions, s.Rejoin = e.observer.Suspicions(), e.observer.Rejoin()
 	s.OtherBeginning = e.origin.Others()
 	s.ViewReason = e.observer.ViewReason(s.View)
-	s.Disk, s.Keys, s.Rules = e.disk.diskUse(), e.keys.status(), e.driver.rules.status(e.net.peers)
-	for _, id := range e.driver.followers.counted().Followers {
+	s.Disk, s.Keys, s.FeatureLevel = e.disk.diskUse(), e.keys.status(), e.driver.levels.status(e.net.peers)
+	for _, id := range e.driver.leases.counted().Followers {
 		s.Followers = append(s.Followers, uint32(id))
 	}
 	for _, p := range peers {
@@ -185,7 +185,7 @@ func (n *Node) Watch(ctx context.Context) (observe.Report, error) {
 }
 
 func (e *epochNode) caches() (list []observe.CacheUse) {
-	for _, c := range e.driver.followers.counted().Caches {
+	for _, c := range e.driver.leases.counted().Caches {
 		list = append(list, observe.CacheUse{Client: uint32(c.Client), Hits: c.Hits, Misses: c.Misses, Recalls: c.Recalls})
 	}
 	return list

@@ -94,7 +94,7 @@ func (c logCmd) query() (q audit.Query, until time.Time, err error) {
 	return q, until, nil
 }
 
-func sourceName(s fsop.HistorySource) string {
+func sourceName(s fsop.AuditLogSource) string {
 	switch {
 	case s.ID == fsop.SourceCommands:
 		return "(commands)"
@@ -173,7 +173,7 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 		err = nil
 	}
 	if err == nil && c.Summary && found > 0 {
-		err = groups.print(w, o, &head.History, q.Since, c.JSON)
+		err = groups.print(w, o, &head.AuditLog, q.Since, c.JSON)
 	}
 	err = cmp.Or(err, w.Flush())
 	if err != nil {
@@ -199,7 +199,7 @@ const pathAdvice = "a path begins at the cluster's root, not at the mount point"
 
 const linkAdvice = "the search follows no symbolic link, and expands no pattern"
 
-func tellUnseen(p *process, head *fsop.GetHistoryResult, gateways []string) {
+func tellUnseen(p *process, head *fsop.GetAuditLogResult, gateways []string) {
 	var names []string
 	for _, s := range head.Sources {
 		names = append(names, shownText(sourceName(s)))
@@ -278,8 +278,8 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 const offAdvice = "the audit log is off, so the cluster records no changes; bfsd audit policy --on begins that"
 
 // tellGaps says why an answer may be incomplete.
-func tellGaps(p *process, now *fsop.GetHistoryResult, since fsop.Time) {
-	h := &now.History
+func tellGaps(p *process, now *fsop.GetAuditLogResult, since fsop.Time) {
+	h := &now.AuditLog
 	switch {
 	case !h.Settings.On:
 		p.tell(offAdvice)

@@ -14,15 +14,15 @@ import (
 func TestASummaryNamesNoSnapshotBeforeAGap(t *testing.T) {
 	snapshots := []fsop.SnapshotInfo{{Name: "old", Taken: 10}, {Name: "good", Taken: 20}, {Name: "late", Taken: 40}}
 	for _, c := range []struct {
-		head           fsop.HistoryHead
+		head           fsop.AuditLogHead
 		dropped, since fsop.Time
 		restores       audit.Restores
 		want           string
 	}{
 		{want: "good"},
-		{head: fsop.HistoryHead{Began: 5, Expired: 15}, dropped: 15, since: 30, want: "good"},
-		{head: fsop.HistoryHead{Began: 25}},
-		{head: fsop.HistoryHead{Expired: 25}},
+		{head: fsop.AuditLogHead{Began: 5, Expired: 15}, dropped: 15, since: 30, want: "good"},
+		{head: fsop.AuditLogHead{Began: 25}},
+		{head: fsop.AuditLogHead{Expired: 25}},
 		{dropped: 25, since: 30},
 		{dropped: 15},
 		{restores: audit.Restores{Times: []fsop.Time{15, 35}, DroppedUntil: 5}, want: "good"},
@@ -39,7 +39,7 @@ func TestASummaryNamesNoSnapshotBeforeAGap(t *testing.T) {
 
 func TestASummaryNeverNamesWhatARestoreHasReplaced(t *testing.T) {
 	got := tally{First: time.Unix(0, 30)}
-	got.findSnapshot([]fsop.SnapshotInfo{{Name: "old", Taken: 10}, {Name: "before-restore-1", Taken: 20}}, new(fsop.HistoryHead), 0, audit.Restores{})
+	got.findSnapshot([]fsop.SnapshotInfo{{Name: "old", Taken: 10}, {Name: "before-restore-1", Taken: 20}}, new(fsop.AuditLogHead), 0, audit.Restores{})
 	if got.Snapshot != "" || !got.Incomplete {
 		t.Errorf("the summary has %+v", got)
 	}
@@ -59,7 +59,7 @@ func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
 	kit.Must(t, err)
 	for uid := range uint32(3) {
 		for _, name := range []string{"a", "b,c", "b"} {
-			e := audit.Entry{Record: fsop.Record{UID: uid}, Source: fsop.HistorySource{ID: 100, Name: name}}
+			e := audit.Entry{Record: fsop.Record{UID: uid}, Source: fsop.AuditLogSource{ID: 100, Name: name}}
 			if want := uid > 0 && name != "b"; q.Wants(&e) != want {
 				t.Errorf("user %d of %s is selected: %t", uid, name, !want)
 			}

@@ -268,8 +268,8 @@ func TestWrongFlagsOfTheAuditLogAreRefusedAtOnce(t *testing.T) {
 }
 
 func TestAuditPolicyAsksOnlyBeforeALoss(t *testing.T) {
-	now := &fsop.GetHistoryResult{Used: 1 << 20, Size: 128 << 20}
-	now.History.Settings = fsop.HistorySettings{On: true, Bytes: now.Size, Days: 30}
+	now := &fsop.GetAuditLogResult{Used: 1 << 20, Size: 128 << 20}
+	now.AuditLog.Settings = fsop.AuditLogSettings{On: true, Bytes: now.Size, Days: 30}
 	for flags, want := range map[string]string{
 		"--off":                             "stops the recording",
 		"--days 1":                          "older than 1 day,",

@@ -11,7 +11,7 @@ import (
 )
 
 func TestTheAuditLogSaysWhatHappenedToMembers(t *testing.T) {
-	newest := func(c *config.Cluster) { c.Rules = uint32(fsop.RulesNewest) }
+	newest := func(c *config.Cluster) { c.FeatureLevel = uint32(fsop.LevelNewest) }
 	world.Run(t, world.Options{Empty: true, Gateways: []string{"a"}, Cluster: newest}, func(t *testing.T, w *world.World) {
 		o := openIn(t.Context(), w, w.Desk, &w.Cluster.Clients[len(w.Cluster.Clients)-1])
 		for _, c := range []config.Client{{Name: "bob", Operator: true}, {Name: "offsite", Backup: true}} {

@@ -50,7 +50,7 @@ func (s summary) count(e *audit.Entry, machines map[string]string) {
 
 // findSnapshot names a snapshot only if the history is whole from there on, and has no restore
 // before the first change: the snapshot would hold the damage which that has repaired.
-func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.HistoryHead, since fsop.Time, restores audit.Restores) {
+func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.AuditLogHead, since fsop.Time, restores audit.Restores) {
 	first := fsop.Time(t.First.UnixNano())
 	doubtful := max(t.dropped, h.Began, h.Expired, restores.LastBefore(first))
 	for i := 0; i < len(all) && all[i].Taken < first; i++ {
@@ -63,7 +63,7 @@ func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.HistoryHead, since
 }
 
 // print puts the caller with most changes first.
-func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.HistoryHead, since fsop.Time, asJSON bool) error {
+func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.AuditLogHead, since fsop.Time, asJSON bool) error {
 	now, err := o.Snapshots()
 	if err != nil {
 		return err

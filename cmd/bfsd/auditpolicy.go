@@ -27,17 +27,17 @@ func (logPolicyCmd) Help() string {
 	return `Flags that are not given keep their values; without any, the command prints the settings. A smaller size or fewer days drop records for good, and --off leaves a gap, so a terminal is asked first.`
 }
 
-func (c logPolicyCmd) change(s *fsop.HistorySettings) {
+func (c logPolicyCmd) change(s *fsop.AuditLogSettings) {
 	s.On = (s.On || c.On) && !c.Off
 	s.Days = *cmp.Or(c.Days, &s.Days)
 	s.Bytes = *cmp.Or((*uint64)(c.MaxBytes), &s.Bytes)
 }
 
 func (c logPolicyCmd) checkFlags() error {
-	s := fsop.HistorySettings{Days: fsop.HistoryDaysDefault}
+	s := fsop.AuditLogSettings{Days: fsop.AuditLogDaysDefault}
 	c.change(&s)
 	if !s.Valid() {
-		return fmt.Errorf("the audit log keeps 1 to %s, in %s to %s", terminal.Count(fsop.HistoryDaysMax, "day"), terminal.Size(fsop.HistoryBytesMin), terminal.Size(fsop.HistoryBytesMax))
+		return fmt.Errorf("the audit log keeps 1 to %s, in %s to %s", terminal.Count(fsop.AuditLogDaysMax, "day"), terminal.Size(fsop.AuditLogBytesMin), terminal.Size(fsop.AuditLogBytesMax))
 	}
 	return nil
 }
@@ -47,7 +47,7 @@ func (c logPolicyCmd) operate(p *process, o *operator.Operator) error {
 		if err := c.confirmLosses(p, o); err != nil {
 			return err
 		}
-		if err := o.SetHistory(c.change); err != nil {
+		if err := o.SetAuditLog(c.change); err != nil {
 			return err
 		}
 	}
@@ -78,8 +78,8 @@ func (c logPolicyCmd) confirmLosses(p *process, o *operator.Operator) error {
 }
 
 // losses says what the flags would do that cannot be undone.
-func (c logPolicyCmd) losses(now *fsop.GetHistoryResult) (losses []string) {
-	if c.Off && now.History.Settings.On {
+func (c logPolicyCmd) losses(now *fsop.GetAuditLogResult) (losses []string) {
+	if c.Off && now.AuditLog.Settings.On {
 		losses = append(losses, "This stops the recording: the audit log will never have the changes that are made while it is off.")
 	}
 	if now.Used == 0 {
@@ -90,7 +90,7 @@ func (c logPolicyCmd) losses(now *fsop.GetHistoryResult) (losses []string) {
 	}
 	switch {
 	case c.MaxBytes == nil:
-	case *c.MaxBytes == 0 && now.History.Settings.Bytes > fsop.HistoryBytesMin: // the default depends on the file system
+	case *c.MaxBytes == 0 && now.AuditLog.Settings.Bytes > fsop.AuditLogBytesMin: // the default depends on the file system
 		losses = append(losses, fmt.Sprintf("The audit log holds %s. This drops the records beyond the default size, for good.", terminal.Size(now.Used)))
 	case *c.MaxBytes != 0 && uint64(*c.MaxBytes) < now.Size:
 		losses = append(losses, fmt.Sprintf("The audit log holds %s. This drops the records beyond %s, for good.", terminal.Size(now.Used), terminal.Size(uint64(*c.MaxBytes))))
@@ -98,8 +98,8 @@ func (c logPolicyCmd) losses(now *fsop.GetHistoryResult) (losses []string) {
 	return losses
 }
 
-func logDays(now *fsop.GetHistoryResult) uint32 {
-	return cmp.Or(now.History.Settings.Days, fsop.HistoryDaysDefault)
+func logDays(now *fsop.GetAuditLogResult) uint32 {
+	return cmp.Or(now.AuditLog.Settings.Days, fsop.AuditLogDaysDefault)
 }
 
 type logPolicyJSON struct {
@@ -113,8 +113,8 @@ type logPolicyJSON struct {
 	CompleteSince time.Time `json:"complete_since,omitzero"`
 }
 
-func describeLogPolicy(now *fsop.GetHistoryResult) logPolicyJSON {
-	h := &now.History
+func describeLogPolicy(now *fsop.GetAuditLogResult) logPolicyJSON {
+	h := &now.AuditLog
 	d := logPolicyJSON{On: h.Settings.On, Days: logDays(now), MaxBytes: now.Size, UsedBytes: now.Used}
 	if h.Version > 0 {
 		d.SetBy, d.SetAt = h.By, time.Unix(0, int64(h.At))
@@ -125,8 +125,8 @@ func describeLogPolicy(now *fsop.GetHistoryResult) logPolicyJSON {
 	return d
 }
 
-func printLogPolicy(p *process, now *fsop.GetHistoryResult) {
-	h, state := &now.History, "off"
+func printLogPolicy(p *process, now *fsop.GetAuditLogResult) {
+	h, state := &now.AuditLog, "off"
 	if h.Settings.On {
 		state = "on"
 	}

@@ -55,7 +55,7 @@ func (c backupCreateCmd) Run(p *process) error {
 	}
 	// It can do without a file, because the archive keeps the signatures for bfsd backup verify.
 	trust, _ := trustFlags{c.Trust, c.NoTrust}.trustedFile(c.Config)
-	done, err := dump.Export{
+	done, err := dump.Create{
 		Mirror: c.Mirror, Trust: trust,
 		Config: c.Config, Output: c.Output, Force: c.Force, Newest: c.Newest, Stopped: c.Stopped, Snapshot: c.Snapshot, Dir: c.Dir,
 		Timeout: c.Timeout, Key: c.Key, ReadKey: c.read, Stdout: p.stdout, Progress: p.byteProgress, Tell: p.tell, Log: p.log,

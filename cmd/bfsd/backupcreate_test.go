@@ -100,7 +100,7 @@ func TestAForgedClusterFileRenamesNoGateway(t *testing.T) {
 		t.Fatalf("there is no gateway in %s", forged)
 	}
 	b.ClusterFile = forged
-	if old, _, err := (dump.Import{Trust: trusted}).Verify(b); err != nil || old.FrontEndName(config.FirstGateway) != "gateway" {
+	if old, _, err := (dump.Restore{Trust: trusted}).Verify(b); err != nil || old.FrontEndName(config.FirstGateway) != "gateway" {
 		t.Errorf("the gateway is called %q, %v", old.FrontEndName(config.FirstGateway), err)
 	}
 }

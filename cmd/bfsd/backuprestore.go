@@ -32,7 +32,7 @@ type backupRestoreCmd struct {
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"As for bfsd init (${default})."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"As for bfsd init."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt the key files with the passphrase in this file's first line."`
-	Seal           string        `name:"encrypt" type:"path" placeholder:"FILE" help:"As for bfsd init."`
+	Encrypt        string        `name:"encrypt" type:"path" placeholder:"FILE" help:"As for bfsd init."`
 	MaxBytes       parse.Bytes   `placeholder:"SIZE" help:"The new file system's size (default: as in the backup)."`
 	MaxFiles       uint64        `placeholder:"N" help:"The most files, directories and links it holds (default: as in the backup)."`
 }
@@ -50,7 +50,7 @@ Exit code 0: success; otherwise as for bfsd backup verify. A backup that fails t
 func (c backupRestoreCmd) Run(p *process) error {
 	flags := clusterFlags{
 		Dir: c.Dir, Hosts: c.Hosts, Port: c.Port, Listen: c.Listen, Gateways: c.Gateways, Backups: c.Backups, Operators: c.Operators,
-		NFSClients: c.NFSClients, Squash: c.Squash, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Seal: c.Seal,
+		NFSClients: c.NFSClients, Squash: c.Squash, Durability: c.Durability, RecoveryPeriod: c.RecoveryPeriod, PassphraseFile: c.PassphraseFile, Encrypt: c.Encrypt,
 	}
 	if err := flags.checkRestore(uint64(c.MaxBytes), c.MaxFiles); err != nil {
 		return err

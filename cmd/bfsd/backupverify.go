@@ -20,9 +20,9 @@ type archiveFlags struct {
 }
 
 // job describes the backup to read. config is as for trustedFile.
-func (f archiveFlags) job(p *process, config string) (dump.Import, error) {
+func (f archiveFlags) job(p *process, config string) (dump.Restore, error) {
 	trust, err := f.trustedFile(config)
-	return dump.Import{Archive: f.Archive, Trust: trust, DropUnsigned: f.DropUnsigned, Tell: p.tell}, err
+	return dump.Restore{Archive: f.Archive, Trust: trust, DropUnsigned: f.DropUnsigned, Tell: p.tell}, err
 }
 
 type backupVerifyCmd struct {
@@ -86,7 +86,7 @@ type backupReport struct {
 	loss string // in words; "" if there is none
 }
 
-func verifyBackup(p *process, job dump.Import, in dump.Source) (*verifiedBackup, error) {
+func verifyBackup(p *process, job dump.Restore, in dump.Source) (*verifiedBackup, error) {
 	b, err := job.Read(p.ctx, in, p.byteProgress)
 	if err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func signUpgrade(p *process, o *operator.Operator, u *operator.Upgrade) error {
 	}
 	printPolicy(p, policy.Version, len(policy.Exports))
 	// The decision holds in any case, so a replica that fails now is no error of this command.
-	for end, again := time.After(statusTime), time.Tick(50*time.Millisecond); askReplicas(p, o).Rises(uint32(fsop.RulesClosed)); {
+	for end, again := time.After(statusTime), time.Tick(50*time.Millisecond); askReplicas(p, o).Rises(uint32(fsop.LevelClosed)); {
 		select {
 		case <-again:
 		case <-end:

@@ -58,7 +58,7 @@ func (c gatewayAddCmd) Run(p *process) error {
 
 // newClientFlags belong to the commands that add a gateway, an operator or a backup key.
 type newClientFlags struct {
-	Seal      string `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Encrypt   string `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 	NoEncrypt bool   `xor:"encrypt" help:"Write the new key in clear text, although the old ones are encrypted."`
 	operatorFlags
 }
@@ -68,7 +68,7 @@ func (c newClientFlags) add(p *process, client config.Client) error {
 }
 
 func (c newClientFlags) addGranted(p *process, client config.Client, grant operator.Grant) error {
-	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Encrypt)
 	if err != nil {
 		return err
 	}

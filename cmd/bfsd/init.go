@@ -40,7 +40,7 @@ type clusterFlags struct {
 	Durability     string        `default:"disk" enum:"memory,os,disk" help:"What an acknowledged write survives: memory, os (kill -9 of all), disk (a power cut of all; the default)."`
 	RecoveryPeriod time.Duration `placeholder:"TIME" help:"Restart every replica once per period, in turn: see recovery in cluster.toml (default: never)."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Encrypt all key files with the passphrase in this file's first line; replicas and gateways need it to start."`
-	Seal           string        `name:"encrypt" type:"path" placeholder:"FILE" help:"Encrypt only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
+	Encrypt        string        `name:"encrypt" type:"path" placeholder:"FILE" help:"Encrypt only the keys of operators and backups, with the passphrase in this file's first line: replicas and gateways then start without one."`
 }
 
 func (initCmd) Help() string {
@@ -56,7 +56,7 @@ Add --passphrase-file FILE for an encrypted key. The replicas of a restored clus
 }
 
 func (c initCmd) Run(p *process) error {
-	if c.NoEncrypt && (c.PassphraseFile != "" || c.Seal != "") {
+	if c.NoEncrypt && (c.PassphraseFile != "" || c.Encrypt != "") {
 		return exit.With(exit.Usage, errors.New("--no-encrypt contradicts --encrypt and --passphrase-file: leave one out"))
 	}
 	plan := clusterdir.Plan(c.clusterFlags)

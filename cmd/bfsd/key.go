@@ -95,7 +95,7 @@ func (c keyMakeCmd) Run(p *process) error {
 	if passphrase == nil && !c.NoEncrypt {
 		dir := filepath.Dir(c.Config)
 		old := append(clusterdir.ClientKeyFiles(dir, g, nil), filepath.Join(dir, "key"), filepath.Join(filepath.Dir(c.Out), "key"))
-		if err := clusterdir.KeepSealed("--passphrase-file", old...); err != nil {
+		if err := clusterdir.KeepEncrypted("--passphrase-file", old...); err != nil {
 			return err
 		}
 	}
@@ -116,15 +116,15 @@ type keyReplaceCmd struct {
 	yesFlag
 	Public    *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
 	Number    uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
-	Seal      string          `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
+	Encrypt   string          `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 	NoEncrypt bool            `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
 }
 
 func (c keyReplaceCmd) Run(p *process) error {
-	if (c.Public == nil) != (c.Number == 0) || c.Public != nil && c.Seal != "" {
+	if (c.Public == nil) != (c.Number == 0) || c.Public != nil && c.Encrypt != "" {
 		return exit.With(exit.Usage, errors.New("--public KEY goes with --number N, as bfsd key make printed them, and without --encrypt"))
 	}
-	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Encrypt)
 	if err != nil {
 		return err
 	}

@@ -107,12 +107,12 @@ type newcomerFlags struct {
 	Port      int              `placeholder:"PORT" help:"A new replica listens for its peers on this port, and serves NFS and its status page on the next two. Replicas that share a host get the ports after those (default: as the old replicas; 12050 for move)."`
 	Listen    string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
 	Public    []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
-	Seal      string           `name:"encrypt" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
+	Encrypt   string           `name:"encrypt" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
 	NoEncrypt bool             `xor:"join" help:"Write the new keys in clear text, although the old ones are encrypted."`
 }
 
 func (c newcomerFlags) bring(p *process, change membership.Change) error {
-	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Encrypt)
 	if err != nil {
 		return err
 	}

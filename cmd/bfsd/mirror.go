@@ -92,7 +92,7 @@ func (c mirrorCmd) awaitRun(p *process, due <-chan time.Time) bool {
 }
 
 func (c mirrorCmd) once(p *process) error {
-	done, err := dump.Export{
+	done, err := dump.Create{
 		Config: c.Config, Mirror: c.Dir, Timeout: c.Timeout, Key: c.Key, ReadKey: c.read, Progress: p.byteProgress, Tell: p.tell, Log: p.log,
 	}.UpdateMirror(p.ctx, dump.Update{Verify: c.Verify, Discard: c.Discard})
 	if errors.Is(err, mirror.ErrWentBack) {

@@ -62,7 +62,7 @@ func TestNobodyReachesMoreThanACommandNamed(t *testing.T) {
 				h.addGateway, h.onlyRestrict, h.allowOwnHost, h.addGatewayWithExport,
 				h.closeReplicas, h.exportDirectory, h.restrictEntry, h.removeMachine,
 				h.bindGateway, h.openAndClose, h.allowNetwork, h.addGatewayLike,
-				h.allowNetwork, h.addMachine, h.replaceSealedKey, h.allowNetwork,
+				h.allowNetwork, h.addMachine, h.replaceEncryptedKey, h.allowNetwork,
 			}
 			steps = stepsOfTier(steps, seed)
 			h.rng.Shuffle(len(steps), func(a, b int) { steps[a], steps[b] = steps[b], steps[a] })

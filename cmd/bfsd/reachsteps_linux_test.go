@@ -322,8 +322,8 @@ func (h *reachHistory) startWithOldFile() {
 	h.run("snapshot", "create", h.newName("daily"), "--key", key)
 }
 
-// replaceSealedKey fails if a key loses its passphrase before a command says so.
-func (h *reachHistory) replaceSealedKey() {
+// replaceEncryptedKey fails if a key loses its passphrase before a command says so.
+func (h *reachHistory) replaceEncryptedKey() {
 	name := h.newName("colleague")
 	h.run("operator", "add", name, "--encrypt", kit.Write(h.t, filepath.Join(h.t.TempDir(), "passphrase"), "correct horse\n", 0o600))
 	h.members[name] = true

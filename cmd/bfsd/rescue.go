@@ -25,7 +25,7 @@ type rescueBeginCmd struct {
 	Dir       string   `required:"" placeholder:"DIR" nonempty:"" help:"Write cluster.toml and the new key here."`
 	Hosts     []string `placeholder:"HOST" nonempty:"" help:"Fetch the copies from these replicas' machines through ssh, into DIR."`
 	User      string   `name:"ssh-user" placeholder:"NAME" nonempty:"" help:"Log in there as this user (default: as ssh is configured)."`
-	Seal      string   `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line."`
+	Encrypt   string   `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line."`
 	NoEncrypt bool     `xor:"encrypt" help:"Write the new key in clear text, although the old one beside a copy is encrypted."`
 }
 
@@ -37,12 +37,12 @@ func (c rescueBeginCmd) Run(p *process) error {
 	if (len(c.Copies) == 0) == (len(c.Hosts) == 0) {
 		return exit.With(exit.Usage, errors.New("name either the replicas' machines, with --hosts, or copies of their cluster.toml"))
 	}
-	passphrase, err := clusterdir.ReadNewPassphrase(c.Seal)
+	passphrase, err := clusterdir.ReadNewPassphrase(c.Encrypt)
 	if err != nil {
 		return err
 	}
 	if passphrase == nil && !c.NoEncrypt {
-		if err := clusterdir.KeepSealed("--encrypt", operatorKeysBeside(c.Copies)...); err != nil {
+		if err := clusterdir.KeepEncrypted("--encrypt", operatorKeysBeside(c.Copies)...); err != nil {
 			return err
 		}
 	}
@@ -65,8 +65,8 @@ func (c rescueBeginCmd) Run(p *process) error {
 		deploy += " --ssh-user " + terminal.Quote(c.User)
 	}
 	offerDeploy(p, cluster, "   For services, this does it", deploy)
-	if c.Seal != "" {
-		path += " --passphrase-file " + terminal.Quote(c.Seal)
+	if c.Encrypt != "" {
+		path += " --passphrase-file " + terminal.Quote(c.Encrypt)
 	}
 	fmt.Fprintf(p.stdout, "2. Before any gateway gets the file, complete it:\n     bfsd rescue finish --config %s\n", path)
 	return nil

@@ -164,7 +164,7 @@ func TestWaitForOneReplicaWarnsOfAnother(t *testing.T) {
 	tier.Slow(t)
 	conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
 		liar := []observe.Suspicion{{Replica: 2, What: "equivocation"}}
-		if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: 3, Suspicions: liar, Rules: &observe.RulesStatus{InForce: 10, Supported: 10}}); err != nil {
+		if err := json.NewEncoder(w).Encode(observe.Status{Active: true, Peers: 3, Suspicions: liar, FeatureLevel: &observe.LevelStatus{InForce: 10, Supported: 10}}); err != nil {
 			t.Error(err)
 		}
 	})

@@ -30,10 +30,10 @@ func (c upCmd) networks() ([]string, error) {
 func (c upCmd) admit(p *process, local *supervisor.Cluster) error {
 	networks, _ := c.networks()
 	report := doctor.Report{}
-	if fsop.Rules(local.Config.Rules) < fsop.RulesClosed {
+	if fsop.FeatureLevel(local.Config.FeatureLevel) < fsop.LevelClosed {
 		report = doctor.Ask(p.ctx, local.Config, statusTime)
 	}
-	earlier := len(report.Replicas) > 0 && report.Level() < uint32(fsop.RulesClosed)
+	earlier := len(report.Replicas) > 0 && report.Level() < uint32(fsop.LevelClosed)
 	if len(networks) == 0 && !earlier {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (c upCmd) upgrade(p *process, o *operator.Operator, report doctor.Report, a
 		p.tell(doctor.HeldText + ". " + keepAdvice(c.configPath(), u))
 		return false, nil
 	}
-	if err := signUpgrade(p, o, u); err != nil || askReplicas(p, o).Level() < uint32(fsop.RulesClosed) {
+	if err := signUpgrade(p, o, u); err != nil || askReplicas(p, o).Level() < uint32(fsop.LevelClosed) {
 		return true, err
 	}
 	return true, o.EndInterim(u)

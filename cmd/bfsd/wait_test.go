@@ -26,7 +26,7 @@ func TestWaitEndsOnTimeBesideHungReplicas(t *testing.T) {
 func TestWaitAllowsNoRollingUpgradeOfAnOldCluster(t *testing.T) {
 	for level, want := range map[uint32]int{9: exit.Failure, 10: exit.OK} {
 		conf := answering(t, func(w http.ResponseWriter, _ *http.Request) {
-			status := observe.Status{Active: true, Peers: 3, Rules: &observe.RulesStatus{InForce: level, Supported: level}}
+			status := observe.Status{Active: true, Peers: 3, FeatureLevel: &observe.LevelStatus{InForce: level, Supported: level}}
 			if err := json.NewEncoder(w).Encode(status); err != nil {
 				t.Error(err)
 			}

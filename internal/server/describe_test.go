@@ -14,7 +14,7 @@ import (
 // A file of a sixteenth of the file system is rewritten every hour, in a cluster with the defaults.
 func TestTheStatusWarnsOfGrowingSnapshotsWhileHalfOfTheSpaceIsFree(t *testing.T) {
 	const size = 4 << 20
-	fs := fsstate.New(fsservice.FirstConfig(&config.Cluster{Rules: uint32(fsop.RulesNewest), Limits: config.Limits{MaxBytes: size}}))
+	fs := fsstate.New(fsservice.FirstConfig(&config.Cluster{FeatureLevel: uint32(fsop.LevelNewest), Limits: config.Limits{MaxBytes: size}}))
 	now := 20000 * fsop.Day
 	do := func(args fsop.Args) fsop.Result {
 		r := fs.Apply(&fsop.Op{Args: args}, now)

@@ -181,7 +181,7 @@ func TestReplicasMoveToAddressesThatTheyCanBind(t *testing.T) {
 	simulateChanges(t, exportToAll, func(t *testing.T, s *site) {
 		stopDesk, stopMount := s.keepWorking(s.desk.Member), s.keepWorking(s.Replicas[0].Member)
 		move := func(hosts ...string) {
-			s.Propose(func(plan *epoch.Order) {
+			s.Propose(func(plan *epoch.Change) {
 				for i, host := range hosts {
 					plan.Replicas[i] = at(host)
 					plan.Replicas[i].Key = plan.From[i]
@@ -215,7 +215,7 @@ func TestReplicasMoveToAddressesThatTheyCanBind(t *testing.T) {
 
 func TestAReplicaMakesNoOfferForALinkThatItMightRefuse(t *testing.T) {
 	simulateChanges(t, nil, func(t *testing.T, s *site) {
-		s.Propose(func(plan *epoch.Order) {
+		s.Propose(func(plan *epoch.Change) {
 			plan.From[3] = auth.GenerateKey().Public()
 			plan.Replicas[3].Key = plan.From[3]
 		})
@@ -262,7 +262,7 @@ func TestAnEditedFileReplacesAKeyInALaterEpoch(t *testing.T) {
 		s.restartAll(&file)
 		s.work(s.desk.Member, 40)
 		s.awaitAgreement()
-		s.Propose(func(plan *epoch.Order) {
+		s.Propose(func(plan *epoch.Change) {
 			plan.From[3], plan.Replicas[3].Key = file.Replicas[3].Key, file.Replicas[3].Key
 		})
 		s.AwaitOffers(s.Replicas...)

@@ -11,7 +11,7 @@ import (
 )
 
 // madeByRelease011 gives a cluster an export for every host, which holds its feature level back.
-func madeByRelease011(c *config.Cluster) { c.Rules = uint32(fsop.RulesClosed - 1) }
+func madeByRelease011(c *config.Cluster) { c.FeatureLevel = uint32(fsop.LevelClosed - 1) }
 
 func TestTheLevelWaitsForTheDecisionOnOldExports(t *testing.T) {
 	simulateChanges(t, madeByRelease011, func(t *testing.T, s *site) {
@@ -26,7 +26,7 @@ func TestTheLevelWaitsForTheDecisionOnOldExports(t *testing.T) {
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); <-time.After(5 * time.Second) {
 			s.work(s.desk.Member, 1)
 		}
-		if r := report(); !r.Held() || r.Level() != uint32(fsop.RulesClosed-1) || !deskMounts() {
+		if r := report(); !r.Held() || r.Level() != uint32(fsop.LevelClosed-1) || !deskMounts() {
 			t.Fatalf("before the decision: level %d, held: %t, another host mounts: %t", r.Level(), r.Held(), deskMounts())
 		}
 
@@ -36,7 +36,7 @@ func TestTheLevelWaitsForTheDecisionOnOldExports(t *testing.T) {
 			t.Errorf("the gateway serves on a network, and one host has written there, but the plan has %+v", u.Lockouts)
 		}
 		must(op.Upgrade(u))(t)
-		s.Until("the next level", func() bool { return report().Level() == uint32(fsop.RulesClosed) })
+		s.Until("the next level", func() bool { return report().Level() == uint32(fsop.LevelClosed) })
 		if report().Held() || deskMounts() {
 			t.Errorf("after the decision: held: %t, another host mounts: %t", report().Held(), deskMounts())
 		}

@@ -15,7 +15,7 @@ import (
 // markingBackend tells the replicas which operations come from the front end's own host, where their
 // address does not show that (fsop.MarkOwnHost).
 type markingBackend struct {
-	*fsclient.Follower
+	*fsclient.Backend
 	own *callers.OwnHost
 
 	inForce atomic.Bool               // the feature level is known to have the mark
@@ -28,11 +28,11 @@ const levelRetry = time.Second
 // Invoke implements nfs.Backend.
 func (b *markingBackend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
 	if !b.isOwn(op) {
-		return b.Follower.Invoke(ctx, op)
+		return b.Backend.Invoke(ctx, op)
 	}
 	at := b.tooLow.Load()
 	if at != nil && !b.inForce.Load() && time.Since(*at) < levelRetry {
-		r, answer, err := b.Follower.Invoke(ctx, op)
+		r, answer, err := b.Backend.Invoke(ctx, op)
 		if err != nil || r.Code() != fsop.EACCES {
 			return r, answer, err
 		}
@@ -40,7 +40,7 @@ func (b *markingBackend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, 
 	if err := b.askLevel(ctx); err != nil {
 		return nil, nil, err
 	}
-	return b.Follower.Invoke(ctx, b.marked(op))
+	return b.Backend.Invoke(ctx, b.marked(op))
 }
 
 // Guess implements fsop.Guesser.
@@ -48,7 +48,7 @@ func (b *markingBackend) Guess(op *fsop.Op) fsop.Result {
 	if b.isOwn(op) {
 		op = b.marked(op)
 	}
-	return b.Follower.Guess(op)
+	return b.Backend.Guess(op)
 }
 
 func (b *markingBackend) isOwn(op *fsop.Op) bool {
@@ -64,7 +64,7 @@ func (b *markingBackend) askLevel(ctx context.Context) error {
 	if b.inForce.Load() {
 		return nil
 	}
-	r, _, err := b.Follower.Invoke(ctx, &fsop.Op{Args: &fsop.CheckHandles{}})
+	r, _, err := b.Backend.Invoke(ctx, &fsop.Op{Args: &fsop.CheckHandles{}})
 	switch {
 	case err != nil:
 		return err

@@ -51,7 +51,7 @@ func TestBusyReplicasDoNotThrottleANewcomer(t *testing.T) {
 		must(mount.WriteFile(s.Context(), root, "large", data, 0o644))(t)
 		s.work(s.desk.Member, 16)
 		newcomer := s.Newcomer(3)
-		s.Propose(func(plan *epoch.Order) { plan.Replicas[3] = newcomer.Planned })
+		s.Propose(func(plan *epoch.Change) { plan.Replicas[3] = newcomer.Planned })
 		s.run(s.Cluster, newcomer)
 		var began time.Time
 		for got := 0; got < len(data); <-time.After(20 * time.Millisecond) {

@@ -44,16 +44,16 @@ const (
 //	number    = counts a client's keys; omitted for the first
 //	public    = the public key as in cluster.toml; it must match the private one
 //	secret    = the Ed25519 seed and the X25519 scalar in base64url,
-//	[sealed]  or both under a passphrase: see seal.go
+//	[sealed]  or both under a passphrase: see encrypt.go
 type keyFile struct {
-	Format    string    `toml:"format"`
-	Version   int       `toml:"version"`
-	Cluster   ClusterID `toml:"cluster"`
-	Principal string    `toml:"principal"`
-	Number    uint32    `toml:"number,omitempty"`
-	Public    PublicKey `toml:"public"`
-	Secret    string    `toml:"secret,omitempty"`
-	Sealed    *sealed   `toml:"sealed,omitempty"`
+	Format    string     `toml:"format"`
+	Version   int        `toml:"version"`
+	Cluster   ClusterID  `toml:"cluster"`
+	Principal string     `toml:"principal"`
+	Number    uint32     `toml:"number,omitempty"`
+	Public    PublicKey  `toml:"public"`
+	Secret    string     `toml:"secret,omitempty"`
+	Sealed    *encrypted `toml:"sealed,omitempty"`
 }
 
 // EncodeKeyFile encodes a key file. A non-empty passphrase seals the secret, without a
@@ -239,8 +239,8 @@ func ReadKeyFile(path string, passphrase func() ([]byte, error)) (Identity, erro
 	return id, nil
 }
 
-// IsSealed reports whether a file is a key under a passphrase, whatever its permissions.
-func IsSealed(path string) bool {
+// IsEncrypted reports whether a file is a key under a passphrase, whatever its permissions.
+func IsEncrypted(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return false

@@ -54,7 +54,7 @@ func TestAKeyThatOthersCanReadIsStillSealed(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if !IsSealed(path) {
+	if !IsEncrypted(path) {
 		t.Error("it counts as clear text")
 	}
 }

@@ -173,9 +173,9 @@ func (v *Verifier) requestMAC(r *wire.Request) bool {
 	return ok && subtle.ConstantTimeCompare(want[:], r.Auth[v.self.ID][:]) == 1
 }
 
-// Seal encodes a replica's own message, and signs it if its kind needs that. The driver sends Raw, and hands the
+// Sign encodes a replica's own message, and signs it if its kind needs that. The driver sends Raw, and hands the
 // Verified to its own core where the protocol counts the sender's own message.
-func (v *Verifier) Seal(m wire.Message) (Verified, error) {
+func (v *Verifier) Sign(m wire.Message) (Verified, error) {
 	if s, ok := m.(wire.Sent); ok && replicaPrincipal(s.Sender()) != v.self { // a request names no replica
 		return Verified{}, fmt.Errorf("seal %v: it names replica %d, not %v", m.Kind(), s.Sender(), v.self)
 	}

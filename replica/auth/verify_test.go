@@ -114,7 +114,7 @@ func TestUnauthenticRequestsInABatchAreMarkedNotRefused(t *testing.T) {
 
 func TestSealRefusesAnothersName(t *testing.T) {
 	c := cluster(t)
-	if _, err := c.Verifier(replica(1)).Seal(&wire.Commit{Replica: 2}); err == nil {
+	if _, err := c.Verifier(replica(1)).Sign(&wire.Commit{Replica: 2}); err == nil {
 		t.Error("replica 1 sealed a commit of replica 2")
 	}
 }

@@ -8,15 +8,15 @@ import (
 
 // awaitLease implements lease.Client.Await.
 func (c *Client) awaitLease(ctx context.Context, number uint64) bool {
-	h := c.following.holder
+	h := c.leasing.holder
 	heard := make(chan struct{}, 1)
 	h.Lock()
-	c.following.waiting[heard] = struct{}{}
+	c.leasing.waiting[heard] = struct{}{}
 	h.Unlock()
 	defer func() {
 		h.Lock()
 		defer h.Unlock()
-		delete(c.following.waiting, heard)
+		delete(c.leasing.waiting, heard)
 	}()
 	for {
 		h.Lock()
@@ -40,7 +40,7 @@ func (c *Client) awaitLease(ctx context.Context, number uint64) bool {
 }
 
 // wakeWaiting has those in awaitLease look again. It needs the Holder's mutex.
-func (f *following) wakeWaiting() {
+func (f *leasing) wakeWaiting() {
 	for heard := range f.waiting {
 		signal(heard)
 	}

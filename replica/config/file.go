@@ -51,7 +51,7 @@ func Load(path string) (*Cluster, error) {
 func Parse(data []byte) (*Cluster, error) {
 	c := &Cluster{Durability: Disk, Limits: DefaultLimits(), Tunables: DefaultTunables(), Optimisations: AllOptimisations()}
 	c.Optimisations.EarlyPropose = false // the builds that wrote files without it did not have it, and all members must agree
-	if err := decode(data, c, func() bool { return c.Rules >= strictFrom }); err != nil {
+	if err := decode(data, c, func() bool { return c.FeatureLevel >= strictFrom }); err != nil {
 		return nil, err
 	}
 	if err := c.checkAnonymous(c.Exports); err != nil {

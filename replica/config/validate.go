@@ -142,7 +142,7 @@ func (e Epoch) validate(v *validation) {
 	}
 	inRange(v, "epoch.number", e.Number, 1, wire.MaxNumber)
 	inRange(v, "epoch.sequence", e.Sequence, 1, wire.MaxNumber)
-	if e.Root == (Root{}) || e.Order == (Root{}) {
+	if e.Root == (Root{}) || e.Change == (Root{}) {
 		v.failf("epoch.root or epoch.order is missing: copy the file from another member")
 	}
 }

@@ -39,7 +39,7 @@ type Status struct {
 
 	Clients *ClientStatus `json:"clients,omitempty"` // nil until the state lists them
 
-	Rules *RulesStatus `json:"rules,omitempty"` // nil while the replica starts
+	FeatureLevel *LevelStatus `json:"rules,omitempty"` // nil while the replica starts
 
 	Overruled []string `json:"overruled,omitempty"` // settings in its cluster.toml that the replicated state overrides
 
@@ -142,8 +142,8 @@ type ClientStatus struct {
 	Revoked    []byte   `json:"revoked,omitempty"` // digests of operators' latest former keys and roles
 }
 
-// RulesStatus reports the version of the service's rules.
-type RulesStatus struct {
+// LevelStatus reports the version of the service's rules.
+type LevelStatus struct {
 	InForce   uint32 `json:"in_force"`
 	Supported uint32 `json:"supported"` // by this build; in force once all replicas support it
 	// Awaited lists the replicas that hold up a raise: they are not connected, or support nothing newer than the rules

@@ -135,7 +135,7 @@ func (h *accomplice) begin() {
 					lies = append(lies, &wire.Vouch{Replica: 3, Client: bob, Slot: slot, Number: uint64(m.View) + 1, Digest: wire.Digest{1}})
 				}
 				for _, lie := range lies {
-					v, err := n.verifier.Seal(lie)
+					v, err := n.verifier.Sign(lie)
 					kit.Must(c.tb, err)
 					c.post(envelope{from: authtest.Replica(3), to: authtest.Replica(to.id), frame: v.Raw(), msg: v.Message()})
 				}

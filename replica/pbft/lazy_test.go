@@ -34,7 +34,7 @@ func newLazyGroup(t *testing.T) *lazyGroup {
 }
 
 func (c *lazyGroup) say(m wire.Message, to ...wire.ReplicaID) {
-	v, err := c.nodes[0].verifier.Seal(m)
+	v, err := c.nodes[0].verifier.Sign(m)
 	if err != nil {
 		c.tb.Fatal(err)
 	}

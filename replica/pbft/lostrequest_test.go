@@ -27,7 +27,7 @@ func TestNoViewEndsForARequestThatNobodyHas(t *testing.T) {
 	c.nodes[3].crash()
 	c.nodes[3].start()
 	c.spend(50 * millisecond)
-	v, err := c.nodes[0].verifier.Seal(&wire.Vouch{Replica: 0, Client: bob, Number: 1, Digest: lost.Digest()})
+	v, err := c.nodes[0].verifier.Sign(&wire.Vouch{Replica: 0, Client: bob, Number: 1, Digest: lost.Digest()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -321,7 +321,7 @@ func TestABlameLeadsNoBackupAwayAlone(t *testing.T) {
 	r := c.keys.Request(alice, 0, u.number, wire.FlagFullReply, 0, []byte("waits"))
 	began := c.now
 	c.request(r, c.all()...)
-	v, err := c.nodes[3].verifier.Seal(&wire.Vouch{Replica: 3, Client: alice, Number: u.number, Digest: r.Digest()})
+	v, err := c.nodes[3].verifier.Sign(&wire.Vouch{Replica: 3, Client: alice, Number: u.number, Digest: r.Digest()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -336,7 +336,7 @@ func TestABlameLeadsNoBackupAwayAlone(t *testing.T) {
 		return []int64{100 * microsecond}
 	}
 	c.post(envelope{from: authtest.Replica(3), to: authtest.Replica(1), frame: v.Raw(), msg: v.Message()})
-	b, err := c.nodes[3].verifier.Seal(&wire.Blame{Replica: 3, Lost: true})
+	b, err := c.nodes[3].verifier.Sign(&wire.Blame{Replica: 3, Lost: true})
 	if err != nil {
 		t.Fatal(err)
 	}

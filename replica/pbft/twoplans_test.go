@@ -35,7 +35,7 @@ func TestAViewWithTwoPlansStopsNobody(t *testing.T) {
 
 	c.spend(20 * millisecond)
 	say := func(m wire.Message, to ...wire.ReplicaID) {
-		v, err := faulty.verifier.Seal(m)
+		v, err := faulty.verifier.Sign(m)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestAFaultyReplicaCannotKeepANewGroupFromStarting(t *testing.T) {
 			&wire.ReplyStable{Replica: 3, Nonce: 7, Sound: true, View: 9, Prepared: 400},
 			&wire.Checkpoint{Replica: 3, Seq: 400, Root: wire.Digest{1}},
 		} {
-			sealed, err := c.nodes[3].verifier.Seal(lie)
+			sealed, err := c.nodes[3].verifier.Sign(lie)
 			if err != nil {
 				t.Fatal(err)
 			}

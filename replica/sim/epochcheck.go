@@ -100,7 +100,7 @@ func (c *checker) linked(l *epoch.Link) bool {
 	next := c.w.following
 	if next == nil || l.Begins() != next.cluster.Epoch || bits.OnesCount64(sealers) <= 2*c.w.plan.f {
 		c.w.broken(invariant.Linked, "a member leaves epoch %d by a false link to epoch %d, which %d replicas have sealed",
-			c.w.cluster.Epoch.Number, l.Order.Epoch, bits.OnesCount64(sealers))
+			c.w.cluster.Epoch.Number, l.Change.Epoch, bits.OnesCount64(sealers))
 		return false
 	}
 	return true
@@ -109,7 +109,7 @@ func (c *checker) linked(l *epoch.Link) bool {
 // survives checks the first link of an epoch. Newcomers have the state only by luck, and do not count.
 func (c *checker) survives() {
 	for _, n := range c.w.nodes {
-		if s := n.disk.stable; stays(&c.w.order.Order, n.id) && n.correct() && s != nil && s.At == c.w.end && !n.disk.lost {
+		if s := n.disk.stable; stays(&c.w.change.Change, n.id) && n.correct() && s != nil && s.At == c.w.end && !n.disk.lost {
 			return
 		}
 	}

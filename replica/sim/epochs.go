@@ -53,7 +53,7 @@ func (p *plan) drawLater(rng *rand.Rand) {
 type tenure struct {
 	cluster             *config.Cluster
 	start, end          wire.CheckpointRef // end is zero until the history has it
-	order               *epoch.Signed      // that ends it
+	change              *epoch.Signed      // that ends it
 	previous, following *world
 	opened              bool // a link leads to it
 	closed              bool // all correct members have left
@@ -85,13 +85,13 @@ func (w *world) newService() replica.Service {
 
 // succeed makes the next world when the history has reached the end of this one. No machine is in it
 // yet.
-func (w *world) succeed(order *epoch.Signed, end wire.CheckpointRef) *world {
+func (w *world) succeed(change *epoch.Signed, end wire.CheckpointRef) *world {
 	w.tracef("epoch %d ends at %d", w.cluster.Epoch.Number, end.Seq)
-	o, cluster := &order.Order, *w.cluster
-	cluster.Epoch = config.Epoch{Number: o.Epoch, Sequence: uint64(end.Seq), Root: config.Root(end.Root), Order: o.Digest()}
+	o, cluster := &change.Change, *w.cluster
+	cluster.Epoch = config.Epoch{Number: o.Epoch, Sequence: uint64(end.Seq), Root: config.Root(end.Root), Change: o.Digest()}
 	cluster.Replicas = nil
 	next := &world{timeline: w.timeline, plan: w.nextPlan(o), tenure: tenure{cluster: &cluster, start: end, previous: w}}
-	w.end, w.order, w.following, w.epochs = end, order, next, append(w.epochs, next)
+	w.end, w.change, w.following, w.epochs = end, change, next, append(w.epochs, next)
 	next.net = newNetwork(next, w.net.rng)
 	next.net.calm = w.net.calm
 	next.plot = newPlot(next)
@@ -123,7 +123,7 @@ func (w *world) prefetched() *checkpoint {
 }
 
 // nextPlan keeps the faults of the replicas that stay. Newcomers may be traitors as far as f allows.
-func (w *world) nextPlan(o *epoch.Order) plan {
+func (w *world) nextPlan(o *epoch.Change) plan {
 	p, id := w.plan, clusterID.InEpoch(o.Epoch)
 	p.n, p.secret = len(o.Replicas), w.epochs[0].plan.secret^binary.BigEndian.Uint64(id[:])
 	p.f, p.core.F, p.late = p.n/3, p.n/3, nil
@@ -138,12 +138,12 @@ func (w *world) nextPlan(o *epoch.Order) plan {
 	return p
 }
 
-func stays(o *epoch.Order, id wire.ReplicaID) bool {
+func stays(o *epoch.Change, id wire.ReplicaID) bool {
 	return int(id) < len(o.Replicas) && !o.Replicas[id].New
 }
 
 // faultsKept counts the faulty replicas that an order takes into the next epoch.
-func (w *world) faultsKept(o *epoch.Order) int {
+func (w *world) faultsKept(o *epoch.Change) int {
 	return w.count(func(n *node) bool { return stays(o, n.id) && !n.correct() })
 }
 

@@ -33,8 +33,8 @@ func (w *world) falseChain() []*epoch.Link {
 // forgeLink makes a link that lacks just one thing. For some, the liars have stolen the operator's
 // key or all replicas' keys, but never both.
 func (w *world) forgeLink() *epoch.Link {
-	l := &epoch.Link{Signed: *w.order, Seq: w.end.Seq, Root: [32]byte(w.plot.lie(w.end.Seq))}
-	o, in, seals := &l.Order, w.cluster.Epoch.Number, 2*w.plan.f+1
+	l := &epoch.Link{Signed: *w.change, Seq: w.end.Seq, Root: [32]byte(w.plot.lie(w.end.Seq))}
+	o, in, seals := &l.Change, w.cluster.Epoch.Number, 2*w.plan.f+1
 	thief := epoch.Operator{ID: clientBase, Key: namedKey("thief")}
 	switch w.operator.rng.IntN(6) {
 	case 0:
@@ -69,7 +69,7 @@ func (t *traitor) sendSeal(d departure, m *wire.Seal) {
 	case way == 0, way == 1 && !w.plot.victims[d.to.ID]:
 	case way == 2, way == 3 && t.rng.IntN(2) == 0:
 		if t.falseSeal == nil {
-			l := epoch.Link{Signed: *w.order, Seq: m.Seq, Root: [32]byte(w.plot.lie(m.Seq))}
+			l := epoch.Link{Signed: *w.change, Seq: m.Seq, Root: [32]byte(w.plot.lie(m.Seq))}
 			claimed := []wire.Digest{m.Root, wire.Digest(l.Root)}[t.rng.IntN(2)]
 			t.falseSeal = t.seal(&wire.Seal{Replica: m.Replica, Seq: m.Seq, Root: claimed, Signature: l.Seal(m.Replica, t.n.signer()).Signature})
 		}

@@ -47,7 +47,7 @@ func (n *node) lacksStart() bool {
 
 // sealed gets the link that the driver has made.
 func (n *node) sealed(l *epoch.Link) {
-	n.w.tracef("r%d has the link to epoch %d", n.id, l.Order.Epoch)
+	n.w.tracef("r%d has the link to epoch %d", n.id, l.Change.Epoch)
 	if !n.w.check.linked(l) {
 		return
 	}

@@ -78,7 +78,7 @@ func (s *kvService) Load(pairs replica.Pairs) error {
 // reload reads what the service keeps beside a tree that was replaced.
 func (s *kvService) reload() {
 	s.time, _ = timeOf(s.get(timeKey))
-	s.readRules()
+	s.readLevel()
 }
 
 // Snapshot implements replica.Service.

@@ -86,7 +86,7 @@ func (o *operator) begin(w *world, l *epoch.Ledger) {
 }
 
 // drawChange grows, shrinks, replaces, or changes only the keys. It may ask for too much.
-func (o *operator) drawChange(w *world, l *epoch.Ledger) *epoch.Order {
+func (o *operator) drawChange(w *world, l *epoch.Ledger) *epoch.Change {
 	plan := l.Draft(w.cluster, o.self, w.cluster.Clients)
 	switch kind := o.rng.IntN(6); {
 	case kind == 0:
@@ -115,7 +115,7 @@ func (o *operator) nextCall(w *world, l *epoch.Ledger) []byte {
 	case l.Planned(number) == nil:
 		return o.proposal
 	}
-	order, err := l.Next()
+	change, err := l.Next()
 	if err != nil {
 		return o.offers(w, l)
 	}
@@ -123,7 +123,7 @@ func (o *operator) nextCall(w *world, l *epoch.Ledger) []byte {
 		o.addLoad()
 		w.hinder()
 	}
-	return appendCommand(nil, o.self.ID, epoch.Command{Order: order.Sign(operatorSigner(o.self))})
+	return appendCommand(nil, o.self.ID, epoch.Command{Change: change.Sign(operatorSigner(o.self))})
 }
 
 // offers are those of the newcomers, and of the replicas that run. The others keep their keys.

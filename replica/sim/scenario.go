@@ -15,7 +15,7 @@ type Scenario struct {
 	New func() replica.Service
 	// Workload makes the operations of one slot of a correct client. rng belongs to the slot.
 	Workload func(rng *rand.Rand, c wire.ClientID, s wire.Slot) Workload
-	// Copied says that the operations are those of KV, so clients can keep copies (follow.go).
+	// Copied says that the operations are those of KV, so clients can keep copies (leases.go).
 	Copied bool
 	// Rogue makes an operation of a faulty client.
 	Rogue func(rng *rand.Rand) []byte

@@ -178,7 +178,7 @@ func (t *traitor) sayAll(m wire.Message) {
 	}
 }
 
-func (t *traitor) seal(m wire.Message) []byte { return must(t.n.verifier.Seal(m)).Raw() }
+func (t *traitor) seal(m wire.Message) []byte { return must(t.n.verifier.Sign(m)).Raw() }
 
 // tick sends unprompted messages.
 func (t *traitor) tick() {

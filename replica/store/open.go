@@ -38,7 +38,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s := &Store{dir: o.Dir, fs: o.FS, kept: map[byte][]byte{}, spillAt: checkpointMemory, writing: make(chan struct{}, 1)}
 	s.requiring = make(chan struct{}, 1)
-	s.durability, s.rules = o.Durability, o.Rules
+	s.durability, s.level = o.Durability, o.FeatureLevel
 	s.faults = &faults{log: pebbleLog{log: o.Log}, fs: o.FS, dir: o.Dir, readOnly: o.ReadOnly, mend: o.Damaged}
 	if o.Fatal != nil {
 		s.faults.log.fatal = func(err error) {
@@ -116,8 +116,8 @@ func (s *Store) open(o Options) error {
 		return found.damage("it does not say in which form it is written, nor which store it is")
 	case f == nil && identified, f != nil && !readable:
 		return errors.New("another build of bfsd wrote it, in a form that this one cannot read: run that one, or make a backup with it, and restore that with this one's bfsd backup restore")
-	case o.Rules > 0 && required > o.Rules:
-		return fmt.Errorf("%w: of version %d, this bfsd supports them up to version %d; start the release that wrote it", ErrRules, required, o.Rules)
+	case o.FeatureLevel > 0 && required > o.FeatureLevel:
+		return fmt.Errorf("%w: of version %d, this bfsd supports them up to version %d; start the release that wrote it", ErrLevel, required, o.FeatureLevel)
 	}
 	s.required.Store(required)
 	if err := s.checkWitness(); err != nil {

@@ -162,7 +162,7 @@ func TestOverwrittenPagesLeaveTheDisk(t *testing.T) {
 	const piece = 1 << 14
 	pages := tier.Stretch[uint32](keptLeast/blockSize+piece, 1<<18)
 	for _, how := range tier.Stretch([]string{"in order", "removed"}, []string{"in order", "scattered", "removed"}) {
-		s, err := Open(Options{Dir: t.TempDir(), Durability: Disk, Rules: 1})
+		s, err := Open(Options{Dir: t.TempDir(), Durability: Disk, FeatureLevel: 1})
 		kit.Must(t, err)
 		s.KeepVersions()
 		noise, seq := noisePages(rand.NewChaCha8([32]byte{}), 256), wire.Seq(0) // too much for compression

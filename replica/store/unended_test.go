@@ -76,7 +76,7 @@ func TestNoLogFileOutlivesTheEndOfAnEarlierOne(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			disk := beforeCut(t, writtenBack)
 			for want, left := range map[wire.Seq]*crashdisk.Disk{writtenBack: disk.CrashClone(vfs.CrashCloneCfg{}), 3: afterKill(disk)} {
-				again := mustOpen(t, Options{Dir: "/store", Durability: OS, FS: left, Rules: 1})
+				again := mustOpen(t, Options{Dir: "/store", Durability: OS, FS: left, FeatureLevel: 1})
 				meta, _, err := again.Meta()
 				kit.Must(t, err)
 				pages, err := pageSetOf(again)
@@ -99,7 +99,7 @@ func TestEveryOpenNoticesAnEmptyLogFile(t *testing.T) {
 	disk := beforeCut(t, 0)
 	for name, o := range map[string]Options{"disk": {Durability: Disk}, "read-only": {Durability: OS, ReadOnly: true}} {
 		t.Run(name, func(t *testing.T) {
-			o.Dir, o.FS, o.Rules = "/store", disk.CrashClone(vfs.CrashCloneCfg{}), 1
+			o.Dir, o.FS, o.FeatureLevel = "/store", disk.CrashClone(vfs.CrashCloneCfg{}), 1
 			s, err := Open(o)
 			if err == nil {
 				kit.Must(t, s.Close())
@@ -142,11 +142,11 @@ func crashDuringAStart(t *testing.T, durability Durability, crash func(*crashdis
 		}
 		return nil
 	})
-	kit.Must(t, mustOpen(t, Options{Dir: "/store", Durability: durability, FS: errorfs.Wrap(disk, killer), Rules: 1}).Close())
+	kit.Must(t, mustOpen(t, Options{Dir: "/store", Durability: durability, FS: errorfs.Wrap(disk, killer), FeatureLevel: 1}).Close())
 	for kill := range len(kills) {
 		left := <-kills
 		for votes := 1; votes <= 2; votes++ {
-			s := mustOpen(t, Options{Dir: "/store", Durability: durability, FS: left, Rules: 1})
+			s := mustOpen(t, Options{Dir: "/store", Durability: durability, FS: left, FeatureLevel: 1})
 			if got := len(records(t, s)); got != votes || s.Condition().Doubtful() {
 				t.Errorf("after a kill at write %d, %d of %d votes are left: %+v", kill, got, votes, s.Condition())
 			}

@@ -1,6 +1,6 @@
 package wire
 
-// Rules is RULES: the sender's progress towards newer rules of the service (replica/rules.go). Each number is a
+// Rules is RULES: the sender's progress towards newer rules of the service (replica/level.go). Each number is a
 // version; none exceeds the one before it, and none falls while the sender runs. Only links of version 3 carry it.
 type Rules struct {
 	Replica   ReplicaID

@@ -32,7 +32,7 @@ func (n Node) use() Use { return Use{Bytes: n.Used, Files: 1} }
 // Files tells accounts about the inodes, exports and snapshots of a state.
 type Files interface {
 	// Level returns the rules in force.
-	Level() fsop.Rules
+	Level() fsop.FeatureLevel
 	// Node reads a live inode.
 	Node(r tree.Reader, ino uint64) (Node, bool)
 	// DirsOf returns the first directories with names of a hard-linked file.
@@ -101,7 +101,7 @@ func (f *Finder) isAccount(dir Node) bool {
 // TermsOf returns the terms that a live directory's account must have.
 func (f *Finder) TermsOf(dir Node) Terms {
 	terms := f.view().Account(dir.Ino).Terms
-	if terms.Gone { // a restore before fsop.RulesHeld has brought its number back
+	if terms.Gone { // a restore before fsop.LevelHeld has brought its number back
 		terms = Terms{}
 	}
 	terms.Default = f.defaultLimits(dir)
@@ -167,7 +167,7 @@ func (f *Finder) Account(dir uint64) Account {
 	switch {
 	case exists && f.isAccount(n):
 		a.Terms, a.Above = f.TermsOf(n), f.around(n)
-	case exists && f.files.Level() >= fsop.RulesHeld:
+	case exists && f.files.Level() >= fsop.LevelHeld:
 		a.Terms = Terms{}
 	}
 	return a

@@ -40,7 +40,7 @@ func (f *Finder) relabelDirectory(dir Node) {
 	if f.isAccount(dir) {
 		f.book.setTerms(dir.Ino, f.TermsOf(dir))
 		f.book.relink(dir.Ino, account)
-		if f.files.Level() >= fsop.RulesHeld {
+		if f.files.Level() >= fsop.LevelHeld {
 			f.book.markNesting(account)
 		}
 		account = dir.Ino
@@ -81,7 +81,7 @@ func (b *Book) endQuota(dir uint64) {
 	if !terms.HasQuota() {
 		return
 	}
-	if b.files.Level() < fsop.RulesHeld {
+	if b.files.Level() < fsop.LevelHeld {
 		terms = Terms{Own: terms.InForce()}
 	}
 	terms.Gone = true

@@ -7,7 +7,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// label is the pair of an inode in an account. From fsop.RulesHeld on, it outlives the inode for as
+// label is the pair of an inode in an account. From fsop.LevelHeld on, it outlives the inode for as
 // long as snapshots keep some of that. So a removed directory's account lasts exactly as long as the
 // directory can be restored.
 type label struct {
@@ -68,7 +68,7 @@ func (b *Book) putLabel(ino uint64, l label) {
 // inode, modulo 2^64.
 func (b *Book) heldAfter(ino uint64, l label, more uint64) uint64 {
 	switch {
-	case b.files.Level() < fsop.RulesHeld:
+	case b.files.Level() < fsop.LevelHeld:
 		return 0
 	case l.held == 0:
 		return b.files.Held(b.keys.Reader(), ino)

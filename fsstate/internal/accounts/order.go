@@ -100,7 +100,7 @@ func (b *Book) Limit(dir Node, terms Terms, contents Contents) {
 	case terms.Own.IsSet() && f.isExported(dir.Ino) && !b.head.Exports:
 		b.SetExports(true)
 	case !changesLabels && !changesDefaults:
-	case b.files.Level() < fsop.RulesHeld:
+	case b.files.Level() < fsop.LevelHeld:
 		b.SetCounted(0)
 	case changesLabels:
 		inner = b.fewOrCount(dir.Ino, contents)

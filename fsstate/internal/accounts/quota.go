@@ -32,7 +32,7 @@ func (f *Finder) AppendQuotas(list []Quota, account uint64) []Quota {
 // AppendQuotasOfFile appends those that a live file is counted for.
 func (f *Finder) AppendQuotasOfFile(list []Quota, ino uint64) []Quota {
 	label := f.view().Label(ino)
-	if f.files.Level() >= fsop.RulesHeld {
+	if f.files.Level() >= fsop.LevelHeld {
 		return f.AppendQuotas(list, label)
 	}
 	for dir, a := range f.view().Chain(label) { // with the terms that the count may still have to change

@@ -3,7 +3,7 @@ package admin
 import (
 	"slices"
 
-	"bfsd/fsstate/internal/history"
+	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
@@ -17,23 +17,23 @@ type Tables struct {
 	Members  *member.Table
 	Exports  layout.Part // the keys of package export
 	Restores restore.Restorer
-	History  *history.Table
+	AuditLog *auditlog.Table
 }
 
-// SetHistory executes fsop.SetHistory.
-func (t *Tables) SetHistory(a *fsop.SetHistory) *fsop.SetHistoryResult {
-	var o fsop.HistoryOrder
-	s := t.Members.DecodeOrder(fsop.HistoryOrderDomain, a.Order, a.Signature, &o)
+// SetAuditLog executes fsop.SetAuditLog.
+func (t *Tables) SetAuditLog(a *fsop.SetAuditLog) *fsop.SetAuditLogResult {
+	var o fsop.AuditLogCommand
+	s := t.Members.DecodeCommand(fsop.AuditLogCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
-		s = t.History.Set(&o, t.Members.Command.By)
+		s = t.AuditLog.Set(&o, t.Members.Command.By)
 	}
-	return &fsop.SetHistoryResult{Head: fsop.Head{Status: s}}
+	return &fsop.SetAuditLogResult{Head: fsop.Head{Status: s}}
 }
 
 // SetQuota executes fsop.SetQuota.
 func (t *Tables) SetQuota(a *fsop.SetQuota) *fsop.SetQuotaResult {
-	var o fsop.QuotaOrder
-	s := t.Members.DecodeOrder(fsop.QuotaOrderDomain, a.Order, a.Signature, &o)
+	var o fsop.QuotaCommand
+	s := t.Members.DecodeCommand(fsop.QuotaCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
 		s = t.Files.OrderQuotas(&o)
 	}
@@ -42,10 +42,10 @@ func (t *Tables) SetQuota(a *fsop.SetQuota) *fsop.SetQuotaResult {
 
 // SetDirQuota executes fsop.SetDirQuota.
 func (t *Tables) SetDirQuota(a *fsop.SetDirQuota) *fsop.SetDirQuotaResult {
-	var o fsop.DirQuotaOrder
-	refused, s := 0, t.Members.DecodeOrder(fsop.DirQuotaOrderDomain, a.Order, a.Signature, &o)
+	var o fsop.DirQuotaCommand
+	refused, s := 0, t.Members.DecodeCommand(fsop.DirQuotaCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
-		t.Members.Command.Order = history.DirQuotaChanges(t.Files.View(), &o)
+		t.Members.Command.Command = auditlog.DirQuotaChanges(t.Files.View(), &o)
 		refused, s = t.Files.OrderDirQuotas(&o)
 	}
 	return &fsop.SetDirQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion(), Refused: uint32(refused)}
@@ -53,8 +53,8 @@ func (t *Tables) SetDirQuota(a *fsop.SetDirQuota) *fsop.SetDirQuotaResult {
 
 // SetHeld executes fsop.SetHeld.
 func (t *Tables) SetHeld(a *fsop.SetHeld) *fsop.SetHeldResult {
-	var o fsop.HeldOrder
-	s := t.Members.DecodeOrder(fsop.HeldOrderDomain, a.Order, a.Signature, &o)
+	var o fsop.HeldCommand
+	s := t.Members.DecodeCommand(fsop.HeldCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
 		s = t.Files.OrderHeld(&o)
 	}
@@ -63,8 +63,8 @@ func (t *Tables) SetHeld(a *fsop.SetHeld) *fsop.SetHeldResult {
 
 // SetSnapshots executes fsop.SetSnapshots.
 func (t *Tables) SetSnapshots(a *fsop.SetSnapshots) *fsop.SetSnapshotsResult {
-	var o fsop.SnapshotOrder
-	s := t.Members.DecodeOrder(fsop.SnapshotOrderDomain, a.Order, a.Signature, &o)
+	var o fsop.SnapshotSetCommand
+	s := t.Members.DecodeCommand(fsop.SnapshotSetCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
 		s = t.orderSnapshots(&o)
 	}
@@ -72,7 +72,7 @@ func (t *Tables) SetSnapshots(a *fsop.SetSnapshots) *fsop.SetSnapshotsResult {
 }
 
 // orderSnapshots executes an operator's command, whose signature has been verified.
-func (t *Tables) orderSnapshots(o *fsop.SnapshotOrder) fsop.Status {
+func (t *Tables) orderSnapshots(o *fsop.SnapshotSetCommand) fsop.Status {
 	before := t.Files.State.Snapshots
 	switch {
 	case o.Replaces != t.Files.State.SnapshotsVersion():
@@ -105,7 +105,7 @@ func (t *Tables) orderSnapshots(o *fsop.SnapshotOrder) fsop.Status {
 func (t *Tables) CommandSnapshots(a *fsop.CommandSnapshots) *fsop.CommandSnapshotsResult {
 	var c fsop.SnapshotCommand
 	r := new(fsop.CommandSnapshotsResult)
-	r.Status = t.Members.DecodeOrder(fsop.SnapshotCommandDomain, a.Command, a.Signature, &c)
+	r.Status = t.Members.DecodeCommand(fsop.SnapshotCommandDomain, a.Command, a.Signature, &c)
 	switch {
 	case r.Status != fsop.OK:
 	case c.Replaces != t.Files.State.SnapshotsVersion():

@@ -13,8 +13,8 @@ import (
 // SetPolicy executes fsop.SetPolicy.
 func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
 	r := &fsop.SetPolicyResult{Version: t.Files.View().Policy().Version}
-	var o fsop.PolicyOrder
-	if r.Status = t.Members.DecodeOrder(fsop.PolicyOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+	var o fsop.PolicyCommand
+	if r.Status = t.Members.DecodeCommand(fsop.PolicyCommandDomain, a.Command, a.Signature, &o); r.Status != fsop.OK {
 		return r
 	}
 	if o.Replaces != r.Version {
@@ -23,7 +23,7 @@ func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
 	}
 	p := fsop.Policy{Version: o.Replaces + 1, Exports: o.Exports}
 	for i := range p.Exports {
-		if len(p.Exports[i].Machines) == 0 && t.Files.State.Rules >= fsop.RulesClosed { // from the command of an earlier release
+		if len(p.Exports[i].Machines) == 0 && t.Files.State.FeatureLevel >= fsop.LevelClosed { // from the command of an earlier release
 			p.Exports[i].Machines = fsop.OwnHost()
 		}
 	}
@@ -80,6 +80,6 @@ func (t *Tables) Export(exports []fsop.Export) {
 		e.Dir = at.Ino
 	}
 	if s := t.StorePolicy(p); s != fsop.OK {
-		panic(fmt.Sprintf("fsstate: store %d exports that EncodePolicyOrder should have refused: status %d", len(exports), s))
+		panic(fmt.Sprintf("fsstate: store %d exports that EncodePolicyCommand should have refused: status %d", len(exports), s))
 	}
 }

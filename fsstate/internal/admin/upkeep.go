@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/fsstate/internal/history"
+	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/restore"
 	"bfsd/internal/core/fsop"
 )
 
 // NeedsUpkeep reports whether Upkeep would have work at a time.
-func NeedsUpkeep(v history.View, now fsop.Time) bool {
+func NeedsUpkeep(v auditlog.View, now fsop.Time) bool {
 	_, restoring := restore.Running(v.View)
 	return restoring || due(v.View, now) || v.HasChores(now) || v.NeedsUpkeep(now)
 }
@@ -22,8 +22,8 @@ func (t *Tables) Upkeep() *fsop.UpkeepResult {
 	t.Files.FreeLayers()
 	t.Restores.Continue()
 	t.Files.Tidy()
-	t.History.Upkeep()
-	return &fsop.UpkeepResult{More: NeedsUpkeep(t.History.View(), t.Files.State.WallTime())}
+	t.AuditLog.Upkeep()
+	return &fsop.UpkeepResult{More: NeedsUpkeep(t.AuditLog.View(), t.Files.State.WallTime())}
 }
 
 // due reports whether the schedule wants a snapshot. It also does if clocks were more than an hour
@@ -41,11 +41,11 @@ func (t *Tables) followSchedule() {
 		return
 	}
 	full := len(t.Files.State.Snapshots.Layers) == fsop.LayersMax
-	if deleted, _ := t.Files.State.Snapshots.Merging(); full && (deleted != nil || t.Files.State.Rules < fsop.RulesRestore) { // merge makes room first
+	if deleted, _ := t.Files.State.Snapshots.Merging(); full && (deleted != nil || t.Files.State.FeatureLevel < fsop.LevelRestore) { // merge makes room first
 		return
 	}
 	s, name := t.Files.ChangeSnapshots(), NameAt(now)
-	for n := 2; s.Called(name) != nil && t.Files.State.Rules >= fsop.RulesRestore; n++ { // clocks were set back
+	for n := 2; s.Called(name) != nil && t.Files.State.FeatureLevel >= fsop.LevelRestore; n++ { // clocks were set back
 		name = fmt.Sprintf("%s-%d", NameAt(now), n)
 	}
 	if s.Called(name) == nil && !full {
@@ -59,7 +59,7 @@ func (t *Tables) followSchedule() {
 		}
 	}
 	stays := fsop.Keeps(s.Schedule, times)
-	if t.Files.State.Rules >= fsop.RulesRestore {
+	if t.Files.State.FeatureLevel >= fsop.LevelRestore {
 		stays = fsop.Retains(s.Schedule, times, now)
 	}
 	restoring, _ := restore.Running(t.Files.View())

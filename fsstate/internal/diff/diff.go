@@ -40,7 +40,7 @@ func Snapshots(v inodes.View, a *fsop.DiffSnapshots) *fsop.DiffSnapshotsResult {
 		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: fsop.EINVAL}}
 	}
 	d := differ{from, to, &fsop.DiffSnapshotsResult{Cursor: a.Cursor}, inspectedMax}
-	if v.State.Rules >= fsop.RulesReach {
+	if v.State.FeatureLevel >= fsop.LevelReach {
 		d.budget /= 4
 	}
 	for at := &d.r.Cursor; d.budget > 0 && !d.r.Done; d.budget-- {
@@ -157,7 +157,7 @@ func ListNames(v inodes.View, a *fsop.ListNames) *fsop.ListNamesResult {
 		return &fsop.ListNamesResult{Head: fsop.Head{Status: fsop.ESTALE}}
 	}
 	r := &fsop.ListNamesResult{Parent: n.Parent, Slot: fsop.NoNames}
-	if a.Slot == fsop.OwnAttr && v.State.Rules >= fsop.RulesOwnAttr {
+	if a.Slot == fsop.OwnAttr && v.State.FeatureLevel >= fsop.LevelOwnAttr {
 		r.Names = []fsop.DirEntry{{Ino: n.Ino, Attr: &fsop.Attr{Mtime: n.Mtime, Ctime: n.Ctime}}}
 	}
 	if a.Slot >= fsop.NoNames {

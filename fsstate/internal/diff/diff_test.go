@@ -13,7 +13,7 @@ import (
 )
 
 func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {
-	state := &inodes.State{Super: layout.Super{Rules: fsop.RulesNewest, NextIno: 2, BytesMax: 1 << 30, InodesMax: 1 << 30}}
+	state := &inodes.State{Super: layout.Super{FeatureLevel: fsop.LevelNewest, NextIno: 2, BytesMax: 1 << 30, InodesMax: 1 << 30}}
 	files, root := inodes.NewTable(tree.New(), state, new(layout.Effects), nil), fsop.Handle{Ino: layout.RootIno}
 	files.Put(&inodes.Inode{Ino: root.Ino, Type: fsop.TypeDirectory, Nlink: 2, Parent: root.Ino})
 	for i := range 3 * inspectedMax {

@@ -27,7 +27,7 @@ func Weigh(v inodes.View, a *fsop.WeighSnapshots) *fsop.WeighSnapshotsResult {
 		return &fsop.WeighSnapshotsResult{Head: fsop.Head{Status: fsop.EINVAL}}
 	}
 	s := scale{View: v, index: map[[2]int]int{}, budget: weighedMax}
-	if v.State.Rules >= fsop.RulesReach {
+	if v.State.FeatureLevel >= fsop.LevelReach {
 		s.budget /= 8
 	}
 	v.State.Snapshots.Find(func(l *inodes.Layer) bool {

@@ -23,9 +23,9 @@ type Caller struct {
 
 // CallerOf returns an operation's origin, and takes the mark of the own host off its machine: locks
 // and records know a host by its address alone. The machine is only parsed if there is a policy.
-func CallerOf(v inodes.View, via fsop.FrontEnd, o *fsop.Op, rules fsop.Rules) Caller {
+func CallerOf(v inodes.View, via fsop.FrontEnd, o *fsop.Op, level fsop.FeatureLevel) Caller {
 	who := Caller{Via: via}
-	if rules >= fsop.RulesClosed {
+	if level >= fsop.LevelClosed {
 		machine, marked := fsop.CutOwnHost(o.Machine)
 		if marked {
 			o.Machine = machine
@@ -87,7 +87,7 @@ func admitNames(v inodes.View, c *fsop.Cred, args fsop.Args) fsop.Status {
 	switch a := args.(type) {
 	case *fsop.Create:
 		if a.How == fsop.Unchecked { // it would return the file's size and handle
-			if v.State.Rules < fsop.RulesAccess {
+			if v.State.FeatureLevel < fsop.LevelAccess {
 				return admitName(v, c, a.Dir, a.Name, nameUse{foreign: fsop.EACCES})
 			}
 			return admitName(v, c, a.Dir, a.Name, nameUse{foreign: fsop.EEXIST}) // see createExisting
@@ -144,7 +144,7 @@ func ServedBy(v inodes.View, via fsop.FrontEnd, n *inodes.Inode) bool {
 	return ok && slices.ContainsFunc(p.Regions[dir], func(i int) bool { return isFor(&p.Exports[i], via) })
 }
 
-// readOnly returns why an operation fails that would change a read-only export. From RulesAccess
+// readOnly returns why an operation fails that would change a read-only export. From LevelAccess
 // on, operations that make a name report first that it exists, as local file systems do. Clients
 // that open or make a name without looking it up rely on it: after EEXIST they look it up, and use
 // what is there.
@@ -165,7 +165,7 @@ func readOnly(v inodes.View, export *fsop.Export, o *fsop.Op) fsop.Status {
 	}
 	cred := squash(export, o.Cred)
 	var at, n inodes.Inode
-	if v.State.Rules < fsop.RulesAccess || name == "" || v.LoadDir(dir, &at) != fsop.OK || v.Search(&cred, &at, name, &n) != fsop.OK {
+	if v.State.FeatureLevel < fsop.LevelAccess || name == "" || v.LoadDir(dir, &at) != fsop.OK || v.Search(&cred, &at, name, &n) != fsop.OK {
 		return fsop.EROFS
 	}
 	return fsop.EEXIST

@@ -10,7 +10,7 @@ import (
 // them out.
 func RightsToday(v inodes.View, who Caller, c *fsop.Cred, old *inodes.Inode) uint32 {
 	const all = inodes.MayRead | inodes.MayExec
-	if v.State.Rules < fsop.RulesToday || inodes.Owns(c, old) {
+	if v.State.FeatureLevel < fsop.LevelToday || inodes.Owns(c, old) {
 		return all
 	}
 	u := user{policy: v.State.Policy, who: who, cred: *c, rights: all}

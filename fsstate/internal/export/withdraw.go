@@ -100,11 +100,11 @@ func withdrawEntries(v inodes.View, who Caller, a *fsop.ReadDir, r *fsop.ReadDir
 	}
 }
 
-// withdrawAccess clears the rights to change what is in a read-only export. From RulesAccess on it
+// withdrawAccess clears the rights to change what is in a read-only export. From LevelAccess on it
 // leaves them to FIFOs, sockets and devices, because writing to these changes nothing here (Linux
 // sb_permission).
 func withdrawAccess(v inodes.View, who Caller, a *fsop.Access, r *fsop.AccessResult) {
-	if v.State.Rules >= fsop.RulesAccess && fsop.IsSpecial(r.Attr.Type) {
+	if v.State.FeatureLevel >= fsop.LevelAccess && fsop.IsSpecial(r.Attr.Type) {
 		return
 	}
 	if export, s := Of(v, who, a); s == fsop.OK && export != nil && export.ReadOnly {

@@ -151,8 +151,8 @@ func (c *checker) lists(n *inodes.Inode) {
 	case l.Size() == 0:
 	case fsop.CheckACL(&l.Access) != nil, fsop.CheckACL(&l.Default) != nil, inodes.StoredACL(l.Access) != l.Access:
 		c.report("inode %d: invalid access control lists %q and %q", n.Ino, l.Access, l.Default)
-	case c.State.Rules < fsop.RulesACL, n.Type == fsop.TypeSymlink, n.Type != fsop.TypeDirectory && l.Default != "":
-		c.report("inode %d: type %d at feature level %d cannot have its access control lists", n.Ino, n.Type, c.State.Rules)
+	case c.State.FeatureLevel < fsop.LevelACL, n.Type == fsop.TypeSymlink, n.Type != fsop.TypeDirectory && l.Default != "":
+		c.report("inode %d: type %d at feature level %d cannot have its access control lists", n.Ino, n.Type, c.State.FeatureLevel)
 	}
 }
 

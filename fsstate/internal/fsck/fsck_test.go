@@ -20,7 +20,7 @@ type files struct {
 }
 
 func soundFiles() files {
-	state, pairs := &inodes.State{Super: layout.Super{Rules: fsop.RulesFirst, Last: 1, NextIno: 2, Inodes: 1, BytesMax: 1 << 20, InodesMax: 9}}, tree.New()
+	state, pairs := &inodes.State{Super: layout.Super{FeatureLevel: fsop.LevelFirst, Last: 1, NextIno: 2, Inodes: 1, BytesMax: 1 << 20, InodesMax: 9}}, tree.New()
 	t, c := inodes.NewTable(pairs, state, new(layout.Effects), func(uint64, bool) {}), new(fsop.Cred)
 	root := inodes.Inode{Ino: layout.RootIno, Gen: layout.Generation(&state.Seed, layout.RootIno), Type: fsop.TypeDirectory, Nlink: 2, Parent: layout.RootIno}
 	t.Put(&root)
@@ -43,9 +43,9 @@ func TestCheckFinds(t *testing.T) {
 			fs.Put(&n)
 		}
 	}
-	lists := func(rules fsop.Rules, access, inherited fsop.ACL) func(fs files, h fsop.Handle) {
+	lists := func(level fsop.FeatureLevel, access, inherited fsop.ACL) func(fs files, h fsop.Handle) {
 		return func(fs files, h fsop.Handle) {
-			fs.State.Rules = rules
+			fs.State.FeatureLevel = level
 			inodeEdit(func(n *inodes.Inode) { fs.SetLists(n, fsop.ACLs{Access: access, Default: inherited}) })(fs, h)
 		}
 	}
@@ -105,13 +105,13 @@ func TestCheckFinds(t *testing.T) {
 			fs.Put(&sub)
 			inodeEdit(func(n *inodes.Inode) { n.Parent = ino })(fs, h)
 		}, "cannot be reached from the root"},
-		"access list":         {"/d/f", lists(fsop.RulesACL, list[:fsop.ACLEntryLen]+list, ""), "invalid access control"},
-		"default list":        {"/d", lists(fsop.RulesACL, list, list[fsop.ACLEntryLen:]), "invalid access control"},
-		"needless list":       {"/d/f", lists(fsop.RulesACL, minimal, ""), "invalid access control"},
-		"list with a mode":    {"/d/f", lists(fsop.RulesACL, list.WithMode(0o070), ""), "invalid access control"},
-		"file's default list": {"/d/f", lists(fsop.RulesACL, "", list), "cannot have its access control"},
-		"link's list":         {"/d/s", lists(fsop.RulesACL, list, ""), "cannot have its access control"},
-		"list at a low level": {"/d/f", lists(fsop.RulesACL-1, list, ""), "cannot have its access control"},
+		"access list":         {"/d/f", lists(fsop.LevelACL, list[:fsop.ACLEntryLen]+list, ""), "invalid access control"},
+		"default list":        {"/d", lists(fsop.LevelACL, list, list[fsop.ACLEntryLen:]), "invalid access control"},
+		"needless list":       {"/d/f", lists(fsop.LevelACL, minimal, ""), "invalid access control"},
+		"list with a mode":    {"/d/f", lists(fsop.LevelACL, list.WithMode(0o070), ""), "invalid access control"},
+		"file's default list": {"/d/f", lists(fsop.LevelACL, "", list), "cannot have its access control"},
+		"link's list":         {"/d/s", lists(fsop.LevelACL, list, ""), "cannot have its access control"},
+		"list at a low level": {"/d/f", lists(fsop.LevelACL-1, list, ""), "cannot have its access control"},
 		"uncharged list":      {"/fifo", inodeEdit(func(n *inodes.Inode) { n.Lists.Access = list }), "size 0, used 0"},
 	} {
 		fs, found := soundFiles(), ""

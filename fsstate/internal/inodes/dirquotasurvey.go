@@ -44,7 +44,7 @@ func (v View) QuotaRisks() fsop.QuotaRisks {
 		return fsop.QuotaRisks{}
 	}
 	r := v.accounts().Risks(v.State.Space(), v.State.InodesMax)
-	if v.State.heldRule != heldUndecided || v.State.Rules < fsop.RulesHeld {
+	if v.State.heldRule != heldUndecided || v.State.FeatureLevel < fsop.LevelHeld {
 		r.Unguarded = 0
 	}
 	return r

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// This is how feature levels before RulesDirQuotas count for exports. From then on exportQuotas is
+// This is how feature levels before LevelDirQuotas count for exports. From then on exportQuotas is
 // the zero value, and an export is one more directory with an account (dirquota.go).
 //
 // A quota of an export limits the bytes and files that belong to its directory, whoever owns them,
@@ -94,7 +94,7 @@ func (t *Table) Reaccount(n *Inode) {
 		f.Relabel(n.node())
 		return
 	}
-	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.Rules < fsop.RulesRestore {
+	if q := &t.State.exportQuotas; !q.on || n.Ino > q.counted || t.State.FeatureLevel < fsop.LevelRestore {
 		return
 	}
 	was, _ := t.View().Number(layout.LabelKey(n.Ino))
@@ -200,7 +200,7 @@ func (t *Table) limitExport(q fsop.ExportQuota) {
 	if dir == 0 {
 		return
 	}
-	if t.State.Rules >= fsop.RulesDirQuotas {
+	if t.State.FeatureLevel >= fsop.LevelDirQuotas {
 		if n := new(Inode); t.View().Inode(dir, n) {
 			t.book.LimitExport(n.node(), accounts.Limits{Bytes: q.MaxBytes, Files: q.MaxFiles}, t.contents())
 		}

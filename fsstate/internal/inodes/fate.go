@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// From fsop.RulesToday on, a version records how its inode has lost its names. Today's permission
+// From fsop.LevelToday on, a version records how its inode has lost its names. Today's permission
 // for a file that no longer exists follows from that (today.go). An inode knows only its directory,
 // so without this record every read would have to search the directory for the name.
 
@@ -93,7 +93,7 @@ func (t *Table) NoteRename(n *Inode, from, to Place) {
 
 // leave records how an inode loses a name. Unless asHeir is zero, the name's earlier holders get it.
 func (t *Table) leave(n *Inode, at Place, asHeir trace, how departure) {
-	if t.State.Rules < fsop.RulesToday || t.State.Snapshots.Newest() == nil {
+	if t.State.FeatureLevel < fsop.LevelToday || t.State.Snapshots.Newest() == nil {
 		return
 	}
 	former := t.View().formerHolder(at.Dir, at.Slot, n.Ino)

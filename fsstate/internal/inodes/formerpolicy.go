@@ -34,7 +34,7 @@ func formerPolicyKeys(layer uint64) (first, last tree.Key) {
 
 // PreservePolicy keeps the policy in force for the snapshots of its time.
 func (t *Table) PreservePolicy() {
-	if l := t.State.Snapshots.Newest(); l != nil && t.State.Rules >= fsop.RulesRestore && t.View().Of(l).FormerPolicy() == t.State.Policy {
+	if l := t.State.Snapshots.Newest(); l != nil && t.State.FeatureLevel >= fsop.LevelRestore && t.View().Of(l).FormerPolicy() == t.State.Policy {
 		t.putFormerPolicy(t.ChangeSnapshots().Newest(), t.View().Policy())
 	}
 }

@@ -15,7 +15,7 @@ const gapBit = 1 << 63
 
 // gaps returns the pages of the writes past which a write would extend its file.
 func (t *Table) gaps(n *Inode, a *fsop.Write) (list []extent) {
-	if a.Offset <= n.Size || t.arrival == nil || t.arrival.Pipeline == nil || t.State.Rules < fsop.RulesSpace {
+	if a.Offset <= n.Size || t.arrival == nil || t.arrival.Pipeline == nil || t.State.FeatureLevel < fsop.LevelSpace {
 		return nil
 	}
 	for _, r := range t.arrival.Pipeline.Earlier {

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// Under RulesFirst an inode's generation followed from the seed, which cluster.toml shows. A
+// Under LevelFirst an inode's generation followed from the seed, which cluster.toml shows. A
 // renewal ends that without touching a record: from then on, the generation of each inode that
 // existed is the stored one XOR a mask, which follows from a secret key and the inode number. So it
 // costs the same for any number of files, and covers snapshots and what is restored from them.
@@ -49,15 +49,15 @@ func (t *Table) RenewHandles(key fsop.Seed) fsop.Status {
 		return fsop.ENOTSYNC
 	}
 	s.RenewedBelow, s.RenewalKey = s.NextIno, key
-	s.Secret = sha256.Sum256(slices.Concat(s.Secret[:], key[:])) // it is still zero if no file was made since RulesFirst
+	s.Secret = sha256.Sum256(slices.Concat(s.Secret[:], key[:])) // it is still zero if no file was made since LevelFirst
 	t.effects.Invalidate()
 	return fsop.OK
 }
 
-// MayPredateSecrets reports whether the state may have had RulesFirst, and has not been renewed. No
-// state records its first level, only whether that was below RulesNarrowNumbers.
+// MayPredateSecrets reports whether the state may have had LevelFirst, and has not been renewed. No
+// state records its first level, only whether that was below LevelNarrowNumbers.
 func (s *State) MayPredateSecrets() bool {
-	beganWide := s.Rules < fsop.RulesNarrowNumbers || s.FirstNarrowDir > 0
+	beganWide := s.FeatureLevel < fsop.LevelNarrowNumbers || s.FirstNarrowDir > 0
 	return beganWide && s.RenewedBelow == 0
 }
 

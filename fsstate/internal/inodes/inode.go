@@ -194,7 +194,7 @@ func (n *Inode) Regular() fsop.Status {
 // of its exclusive CREATE (RFC 1813 §3.3.8). Clients reuse verifiers after a boot or on a cloned
 // machine, so it is cleared.
 func (s *State) Written(n *Inode) {
-	if s.Rules >= fsop.RulesData && n.Exclusive {
+	if s.FeatureLevel >= fsop.LevelData && n.Exclusive {
 		n.Exclusive, n.Extra = false, 0
 	}
 }

@@ -19,10 +19,10 @@ import (
 //
 // Narrow numbers are below 2^53, so JavaScript does not round them. They have bit 42 set, which
 // tells them from the wide ones below 2^53: no cluster had made 2^42 inodes before
-// RulesNarrowNumbers.
+// LevelNarrowNumbers.
 //
 // Linux takes a handle with another file id for stale. So the snapshots and directories from before
-// RulesNarrowNumbers stay wide until RulesToday, where they change once. The state chooses the form,
+// LevelNarrowNumbers stay wide until LevelToday, where they change once. The state chooses the form,
 // not the front ends, so those of all releases show the same.
 
 const (
@@ -36,7 +36,7 @@ const (
 
 func narrowTag(slot uint64) uint64 { return fsop.InoLast + 1 + (2*slot+1)*narrowLimit }
 
-// KeepWideNumbers notes what exists when the feature level reaches RulesNarrowNumbers.
+// KeepWideNumbers notes what exists when the feature level reaches LevelNarrowNumbers.
 func (s *State) KeepWideNumbers() {
 	s.FirstNarrowDir = s.NextIno
 	if s.Snapshots != nil {
@@ -49,7 +49,7 @@ var shiftsKey, lastShiftsKey = tree.Key{Hi: layout.SnapshotTag, Lo: 1<<62 | 1<<8
 
 type layerShift struct{ ID, Shift uint64 }
 
-// NarrowAllNumbers ends the wide numbers when the feature level reaches RulesToday. A wide layer
+// NarrowAllNumbers ends the wide numbers when the feature level reaches LevelToday. A wide layer
 // whose narrow tag another one has gets the next free one.
 func (t *Table) NarrowAllNumbers() {
 	lastWide := t.State.LastWideLayer
@@ -93,7 +93,7 @@ func (v View) loadShifts(s *snapshots) bool {
 func (l *Layer) slot() uint64 { return (l.ID + l.shift) % narrowSlots }
 
 func (s *State) isNarrow(layer uint64) bool {
-	return s.Rules >= fsop.RulesNarrowNumbers && layer > s.LastWideLayer
+	return s.FeatureLevel >= fsop.LevelNarrowNumbers && layer > s.LastWideLayer
 }
 
 // sharesTag reports whether a new layer cannot exist at the same time as another.
@@ -117,8 +117,8 @@ func (s *State) NumberIn(l *Layer, ino uint64) uint64 {
 
 // SnapshotDirNumber returns the number of the directory .snapshot in a live one.
 func (s *State) SnapshotDirNumber(dir uint64) uint64 {
-	early := s.Rules < fsop.RulesToday && dir < s.FirstNarrowDir
-	if s.Rules < fsop.RulesNarrowNumbers || early || dir >= narrowLimit {
+	early := s.FeatureLevel < fsop.LevelToday && dir < s.FirstNarrowDir
+	if s.FeatureLevel < fsop.LevelNarrowNumbers || early || dir >= narrowLimit {
 		return SnapshotDirBits | dir
 	}
 	return narrowTag(0) | dir
@@ -126,7 +126,7 @@ func (s *State) SnapshotDirNumber(dir uint64) uint64 {
 
 // LiveNumber is the inverse of NumberIn and SnapshotDirNumber. It does not check the tag.
 func (s *State) LiveNumber(tagged uint64) uint64 {
-	if s.Rules >= fsop.RulesNarrowNumbers && tagged < narrowEnd && tagged&narrowLimit != 0 {
+	if s.FeatureLevel >= fsop.LevelNarrowNumbers && tagged < narrowEnd && tagged&narrowLimit != 0 {
 		return tagged % narrowLimit
 	}
 	return tagged & fsop.InoLast

@@ -63,7 +63,7 @@ func (v View) closed(ino uint64) bool {
 // an export. So only a new policy, a restore or the loss of one of several names changes that root,
 // and each of them recalls the inode.
 func (s *State) NotesRegions() bool {
-	return s.Rules >= fsop.RulesFill && s.Policy != nil && !s.Policy.WholeTree()
+	return s.FeatureLevel >= fsop.LevelFill && s.Policy != nil && !s.Policy.WholeTree()
 }
 
 // notedRegion is Region for a cache.

@@ -163,7 +163,7 @@ func (t *Table) preservePages(n *Inode, first, last uint64, by *fsop.Write) {
 
 // repeats reports whether a write, which may be nil, brings a page only the bytes that it has.
 func (v View) repeats(a *fsop.Write, page tree.Key) bool {
-	if a == nil || v.State.Rules < fsop.RulesRestore {
+	if a == nil || v.State.FeatureLevel < fsop.LevelRestore {
 		return false
 	}
 	begin := (page.Lo - layout.SlotPage) * fsop.PageSize

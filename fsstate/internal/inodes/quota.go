@@ -17,7 +17,7 @@ import (
 // have been.
 
 const (
-	// CountedAtOnce is how many inodes each change counts before RulesReach.
+	// CountedAtOnce is how many inodes each change counts before LevelReach.
 	CountedAtOnce = 100
 	// CountedByOrder is how many a command about quotas counts at most.
 	CountedByOrder = 5000
@@ -40,7 +40,7 @@ func (q *quotas) counting() bool { return q.on && q.counted < layout.InoMax }
 
 // links returns what an inode adds to its owner's links.
 func (s *State) links(n *Inode) uint64 {
-	if s.Rules < fsop.RulesRestore || n.Type == fsop.TypeDirectory {
+	if s.FeatureLevel < fsop.LevelRestore || n.Type == fsop.TypeDirectory {
 		return 0
 	}
 	return uint64(n.Nlink) - 1
@@ -135,7 +135,7 @@ func (v View) Tally(owners map[tree.Key]layout.Ownership, n *Inode) {
 	}
 }
 
-// RestartCounts counts all files anew, because RulesRestore have come into force.
+// RestartCounts counts all files anew, because LevelRestore have come into force.
 func (t *Table) RestartCounts() {
 	if q := t.State.quotas; q.on {
 		users := t.View().quotaList()

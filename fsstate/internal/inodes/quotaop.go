@@ -10,7 +10,7 @@ import (
 )
 
 // OrderQuotas executes an operator's command, whose signature has been verified.
-func (t *Table) OrderQuotas(o *fsop.QuotaOrder) fsop.Status {
+func (t *Table) OrderQuotas(o *fsop.QuotaCommand) fsop.Status {
 	q := t.State.quotas
 	switch {
 	case o.Replaces != q.version:

@@ -37,7 +37,7 @@ type Reach struct {
 
 // Spent reports whether the step must end.
 func (r *Reach) Spent(v View) bool {
-	return !r.unbounded && v.State.Rules >= fsop.RulesReach && max(len(r.runs)+r.extra, r.Paged/2) >= PlacesMax
+	return !r.unbounded && v.State.FeatureLevel >= fsop.LevelReach && max(len(r.runs)+r.extra, r.Paged/2) >= PlacesMax
 }
 
 // Visit counts an inode.

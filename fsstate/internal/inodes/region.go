@@ -47,7 +47,7 @@ func (v View) Region(n *Inode) (dir uint64, ok bool) {
 	}
 	at := *n
 	if at.Type != fsop.TypeDirectory {
-		if at.Parent == 0 && v.State.Rules >= fsop.RulesAccess {
+		if at.Parent == 0 && v.State.FeatureLevel >= fsop.LevelAccess {
 			return v.firstRegion(n)
 		}
 		if !v.Inode(v.FirstParent(n), &at) && (!n.Removed || !v.Inode(v.removal(n).Export, &at)) {

@@ -80,7 +80,7 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 	if s.Held > 0 { // other truncated files may need what is available now
 		spare = s.Limit() / shrunkPart
 	}
-	if s.Rules < fsop.RulesSpace || n.Removed || lost == 0 || lost+spare <= s.Available() {
+	if s.FeatureLevel < fsop.LevelSpace || n.Removed || lost == 0 || lost+spare <= s.Available() {
 		return
 	}
 	c := truncation{ino: n.Ino, at: uint64(s.Last), used: charge, held: max(s.Used()+lost, use) - use}
@@ -91,7 +91,7 @@ func (t *Table) noteTruncation(n *Inode, charge, use uint64) {
 // noteTruncationAboveQuotas lists a file whose owner or directory is above its quota, or may
 // return there. It gets the file's charge before the truncation, which the quotas still count.
 func (t *Table) noteTruncationAboveQuotas(n *Inode, charge uint64) {
-	if t.State.Rules < fsop.RulesReplace || n.Removed || charge == n.Used {
+	if t.State.FeatureLevel < fsop.LevelReplace || n.Removed || charge == n.Used {
 		return
 	}
 	note := func(key tree.Key, account uint64, o layout.Ownership) {
@@ -117,7 +117,7 @@ func (t *Table) noteTruncationAboveQuotas(n *Inode, charge uint64) {
 func (t *Table) listTruncation(key tree.Key, c truncation) {
 	list, i := t.View().truncations(key, c.ino, c.account)
 	if i >= 0 {
-		if t.State.Rules >= fsop.RulesReplace { // or the file could borrow the margins of others
+		if t.State.FeatureLevel >= fsop.LevelReplace { // or the file could borrow the margins of others
 			c.held = max(c.held, list[i].held)
 		}
 		if c.account == list[i].account {
@@ -138,7 +138,7 @@ func (t *Table) listTruncation(key tree.Key, c truncation) {
 func (s *State) regrowMargin(c *truncation, use uint64) uint64 {
 	excess, more := use-min(use, s.Limit()), s.Limit()/regrowPart
 	switch {
-	case c.held > 0 && s.Rules >= fsop.RulesReplace:
+	case c.held > 0 && s.FeatureLevel >= fsop.LevelReplace:
 		return max(excess, s.heldMargin(c, use))
 	case c.held > 0:
 		return more

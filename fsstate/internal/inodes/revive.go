@@ -47,7 +47,7 @@ func (t *Table) Revive(n, old, dir *Inode, elsewhere bool) (cost int) {
 	if n.Ino != old.Ino || n.Type == fsop.TypeDirectory || elsewhere {
 		n.Gen = t.newGeneration(n.Ino)
 	}
-	if n.Type == fsop.TypeDirectory && t.State.Accounts.On && t.State.Rules >= fsop.RulesHeld {
+	if n.Type == fsop.TypeDirectory && t.State.Accounts.On && t.State.FeatureLevel >= fsop.LevelHeld {
 		t.book.Return(n.Ino, old.Ino)
 	}
 	t.State.Inodes++

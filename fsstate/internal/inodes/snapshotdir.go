@@ -27,11 +27,11 @@ func (v View) SnapshotDirSalt() uint64 {
 	return 0
 }
 
-// HasSnapshotDirs reports whether these directories exist. From RulesRestore on they always do: a
+// HasSnapshotDirs reports whether these directories exist. From LevelRestore on they always do: a
 // client remembers that a name was missing until its directory changes.
 func (v View) HasSnapshotDirs() bool {
 	s := v.State.Snapshots
-	return v.State.Rules >= fsop.RulesRestore || s != nil && (s.Schedule.Every > 0 || s.Newest() != nil)
+	return v.State.FeatureLevel >= fsop.LevelRestore || s != nil && (s.Schedule.Every > 0 || s.Newest() != nil)
 }
 
 // IsSnapshotDir reports whether a name that a directory does not have stands for its snapshots.
@@ -42,7 +42,7 @@ func (v View) IsSnapshotDir(name string) bool {
 // Reserves reports whether a user may not make an entry with a name in a directory. Only its owner
 // may hide its snapshots: others could forge them for all who share the directory.
 func (v View) Reserves(c *fsop.Cred, dir *Inode, name string) bool {
-	return v.IsSnapshotDir(name) && (v.State.Rules < fsop.RulesRestore || !Owns(c, dir))
+	return v.IsSnapshotDir(name) && (v.State.FeatureLevel < fsop.LevelRestore || !Owns(c, dir))
 }
 
 // SnapshotDir returns the directory .snapshot of a live one. Users may list and search it if they
@@ -56,7 +56,7 @@ func (v View) SnapshotDir(dir *Inode) *Inode {
 	if n.Lists.Access = dir.Lists.Access; dir.listDecides() && !n.listDecides() {
 		n.Mode |= MayWrite << 3 // which nobody can use here
 	}
-	if v.State.Rules >= fsop.RulesRestore { // a nanosecond for each snapshot that came or went, in case dir's ctime is from a wrong clock
+	if v.State.FeatureLevel >= fsop.LevelRestore { // a nanosecond for each snapshot that came or went, in case dir's ctime is from a wrong clock
 		n.Ctime += fsop.Time(2*s.LastID) - fsop.Time(s.count(func(*Layer) bool { return true }))
 	}
 	return n

@@ -82,8 +82,8 @@ func (t *Table) InitSnapshots(schedule fsop.Schedule, directory string) {
 
 // UpgradeSchedule replaces the default schedule of earlier rules by that of the rules in force.
 // Any other schedule is an operator's choice, and stays.
-func (t *Table) UpgradeSchedule(before fsop.Rules) {
-	old, next := before.DefaultSchedule(), t.State.Rules.DefaultSchedule()
+func (t *Table) UpgradeSchedule(before fsop.FeatureLevel) {
+	old, next := before.DefaultSchedule(), t.State.FeatureLevel.DefaultSchedule()
 	isDefault := before.KnowSnapshots() && t.State.Snapshots != nil && t.State.Snapshots.Schedule == old
 	if !isDefault || next == old {
 		return

@@ -71,7 +71,7 @@ func (t *Table) Begin(arrival *fsop.Arrival, agreed fsop.Time) fsop.Time {
 	now := t.State.Tick(agreed)
 	t.ageRemoved()
 	t.beginSchedule()
-	if t.State.Rules < fsop.RulesReach {
+	if t.State.FeatureLevel < fsop.LevelReach {
 		t.countFiles(CountedAtOnce)
 	}
 	return now
@@ -142,7 +142,7 @@ func (t *Table) newGeneration(ino uint64) uint64 {
 
 // Unlink removes a non-directory's name, which was in dir, and with the last name the inode.
 func (t *Table) Unlink(n *Inode, dir uint64, now fsop.Time) {
-	if n.Nlink == 1 && n.Type == fsop.TypeRegular && t.State.Rules >= fsop.RulesXattrs {
+	if n.Nlink == 1 && n.Type == fsop.TypeRegular && t.State.FeatureLevel >= fsop.LevelXattrs {
 		t.keepRemoved(n, now)
 		return
 	}
@@ -177,7 +177,7 @@ func (t *Table) Erase(n *Inode) {
 // erasePairs is Erase, but leaves the inode's locks.
 func (t *Table) erasePairs(n *Inode) {
 	t.recount(n.Ino, nil)
-	if t.State.Rules < fsop.RulesRestore {
+	if t.State.FeatureLevel < fsop.LevelRestore {
 		t.tree.DeleteRange(t.preserveErased(n), tree.Key{Hi: n.Ino, Lo: ^uint64(0)})
 	} else { // an inode with one name, or an empty directory, has no other pairs than these
 		t.dropXattrs(n)

@@ -97,7 +97,7 @@ func (t *Table) ClearTails(n *Inode, size uint64, most int) bool {
 // system is. That can add a version, and a copy of the new last page, to each snapshot. So it ends
 // well beyond the limit, except for emptying a file, which cannot be repeated.
 func (s *State) RoomToTruncate(n *Inode, size *uint64) bool {
-	return s.Rules >= fsop.RulesRestore && size != nil && *size <= n.Size && (*size == 0 && n.Size > 0 || s.roomToFree())
+	return s.FeatureLevel >= fsop.LevelRestore && size != nil && *size <= n.Size && (*size == 0 && n.Size > 0 || s.roomToFree())
 }
 
 // roomToFree reports whether a change that frees space may add a little to a snapshot.

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// From fsop.RulesToday on, an object of a snapshot is guarded by what has become of it:
+// From fsop.LevelToday on, an object of a snapshot is guarded by what has become of it:
 //
 //   - if it still exists, by itself;
 //   - otherwise by itself as it was when it went (fate.go), by the inode that has its name now, and
@@ -200,7 +200,7 @@ func (g *Guards) fateOf(ino uint64) (f fate) {
 		return true
 	})
 	var n Inode
-	if f.Last.Ino == 0 && g.steps <= stepsMax && n.Decode(ino, record) { // it went before RulesToday
+	if f.Last.Ino == 0 && g.steps <= stepsMax && n.Decode(ino, record) { // it went before LevelToday
 		dir := cmp.Or(n.Parent, g.Then.FirstParent(&n))
 		f.Last = traceOf(&n, Place{dir, g.searchName(ino, dir)}, removed)
 	}

@@ -58,7 +58,7 @@ func (v View) IsVacated(dir uint64, name string) bool {
 
 // NoteVacated lists a name whose file has been renamed to ".nfs…".
 func (t *Table) NoteVacated(dir uint64, name string) {
-	if t.State.Rules < fsop.RulesReplace {
+	if t.State.FeatureLevel < fsop.LevelReplace {
 		return
 	}
 	entry := t.View().vacatedEntry(dir, name)

@@ -198,7 +198,7 @@ func (v View) CheckXattrs(n *Inode, lengths map[uint64]int, report layout.Report
 	if pairs != uint64(len(lengths)) || charge != n.Xattrs {
 		report("inode %d: extended attributes are charged %d bytes and have %d pairs, but take %d and %d", n.Ino, n.Xattrs, len(lengths), charge, pairs)
 	}
-	if size > fsop.XattrBytesMax || size > 0 && (!n.TakesXattrs() || v.State.Rules < fsop.RulesXattrs) {
-		report("inode %d: type %d at feature level %d, but %d bytes of extended attributes", n.Ino, n.Type, v.State.Rules, size)
+	if size > fsop.XattrBytesMax || size > 0 && (!n.TakesXattrs() || v.State.FeatureLevel < fsop.LevelXattrs) {
+		report("inode %d: type %d at feature level %d, but %d bytes of extended attributes", n.Ino, n.Type, v.State.FeatureLevel, size)
 	}
 }

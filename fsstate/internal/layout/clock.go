@@ -12,7 +12,7 @@ import (
 //     that was hours ahead is corrected, files must not get future times until real time has caught
 //     up, or rsync and make misjudge which files have changed.
 //   - Last is for everything else: locks, and answers to repeated calls. It never goes back. From
-//     RulesAccess on it advances by as much as Wall, so it measures how long something has lasted
+//     LevelAccess on it advances by as much as Wall, so it measures how long something has lasted
 //     although clocks are corrected.
 //
 // By the first rules both are the latest agreed time, or if that is not later, a nanosecond more
@@ -22,14 +22,14 @@ const (
 	// wallSlack is how far agreed times may go back before file times follow. The clocks of two
 	// correct primaries differ by up to twice clock_skew_ms, so by 20 seconds with the default.
 	wallSlack = fsop.Time(20e9)
-	// wallSlackData is wallSlack by the rules before RulesAccess.
+	// wallSlackData is wallSlack by the rules before LevelAccess.
 	wallSlackData = fsop.Time(300e9)
 )
 
 // Tick advances the clocks for the next change (see PROTOCOL.md, "Time") and returns the time for
 // files.
 func (s *Super) Tick(now fsop.Time) fsop.Time {
-	if s.Rules < fsop.RulesAccess {
+	if s.FeatureLevel < fsop.LevelAccess {
 		return s.tickData(now)
 	}
 	before := s.WallTime()
@@ -59,7 +59,7 @@ func progress(passed fsop.Time) fsop.Time {
 	return passed - passed/10
 }
 
-// tickData is Tick by the rules before RulesAccess.
+// tickData is Tick by the rules before LevelAccess.
 func (s *Super) tickData(now fsop.Time) fsop.Time {
 	before := s.WallTime()
 	last := now
@@ -67,7 +67,7 @@ func (s *Super) tickData(now fsop.Time) fsop.Time {
 		last = s.Last + 1
 	}
 	s.Last = max(s.Last, last)
-	if s.Rules < fsop.RulesData {
+	if s.FeatureLevel < fsop.LevelData {
 		return s.Last
 	}
 	s.Wall = now
@@ -80,7 +80,7 @@ func (s *Super) tickData(now fsop.Time) fsop.Time {
 
 // WallTime returns the latest time for files.
 func (s *Super) WallTime() fsop.Time {
-	if s.Wall == 0 { // no operation has been executed under RulesData
+	if s.Wall == 0 { // no operation has been executed under LevelData
 		return s.Last
 	}
 	return s.Wall
@@ -88,7 +88,7 @@ func (s *Super) WallTime() fsop.Time {
 
 // LastAt returns what Last is at an agreed time, before the next change.
 func (s *Super) LastAt(now fsop.Time) fsop.Time {
-	if s.Rules < fsop.RulesAccess {
+	if s.FeatureLevel < fsop.LevelAccess {
 		return max(now, s.Last)
 	}
 	return s.Last + max(0, min(now, fsop.AgreedMax)-s.WallTime())
@@ -96,7 +96,7 @@ func (s *Super) LastAt(now fsop.Time) fsop.Time {
 
 // TimeOfDay converts a time by Last to one that can be compared with clocks.
 func (s *Super) TimeOfDay(last fsop.Time) fsop.Time {
-	if s.Rules < fsop.RulesAccess {
+	if s.FeatureLevel < fsop.LevelAccess {
 		return last
 	}
 	return last - (s.Last - s.WallTime())

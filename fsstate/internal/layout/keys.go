@@ -67,7 +67,7 @@ const (
 	SessionTag    = 4 << 61
 	DupTag        = 5 << 61
 	DupAnswerTag  = 6 << 61
-	HistoryTag    = 7 << 61
+	AuditLogTag   = 7 << 61
 	HashMask      = 1<<61 - 1
 	LockTag       = 15 << 60
 	PolicyTag     = 1<<64 - 1

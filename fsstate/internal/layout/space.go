@@ -7,7 +7,7 @@ const reserveMax = 1 << 20
 
 // reserve returns how many bytes are kept for renames that free space (RoomToRename).
 func (s *Super) reserve() uint64 {
-	if s.Rules < fsop.RulesData {
+	if s.FeatureLevel < fsop.LevelData {
 		return 0
 	}
 	return min(s.BytesMax/64, reserveMax)
@@ -37,7 +37,7 @@ func (s *Super) Total() uint64 {
 // open file to ".nfs…" instead of removing it, and remove that name when the file is closed. This
 // must work on a full file system too.
 func (s *Super) RoomToRename(n uint64, name string) bool {
-	if s.Rules >= fsop.RulesData && fsop.Silly(name) {
+	if s.FeatureLevel >= fsop.LevelData && fsop.Silly(name) {
 		return s.FitsReserve(n)
 	}
 	return s.Fits(n)
@@ -49,7 +49,7 @@ func (s *Super) FitsReserve(n uint64) bool { return s.Bytes <= s.BytesMax && n <
 // LinksMax is the highest link count that subdirectories may give a directory. ext4 and XFS have no
 // limit in practice.
 func (s *Super) LinksMax() uint32 {
-	if s.Rules < fsop.RulesData {
+	if s.FeatureLevel < fsop.LevelData {
 		return fsop.LinkMax
 	}
 	return 1<<31 - 1

@@ -9,32 +9,32 @@ import (
 )
 
 // Super is the superblock: the counters and limits of the whole file system. Its record is
-// big-endian, in this order, after a magic number that identifies the format. By RulesFirst the
+// big-endian, in this order, after a magic number that identifies the format. By LevelFirst the
 // record is that of the first releases. By later rules it has another magic number, which those
-// releases refuse, and has the fields from rules on, from RulesAccess on with ahead, and from
-// RulesNarrowNumbers on with the two after that. Once the handles are renewed, it ends with their
+// releases refuse, and has the fields from rules on, from LevelAccess on with ahead, and from
+// LevelNarrowNumbers on with the two after that. Once the handles are renewed, it ends with their
 // two fields.
 type Super struct {
-	Last      fsop.Time // of the last operation that may have changed something
-	NextIno   uint64    // never decreases
-	Bytes     uint64    // in use, BytesMax at most
-	Inodes    uint64
-	BytesMax  uint64
-	InodesMax uint64
-	Seed      fsop.Seed
-	DupMax    uint64     // capacity of the duplicate-request cache, in answers
-	DupCount  uint64     // answers in it
-	DupNext   uint64     // answers ever added to it
-	DupHand   uint64     // the machine that eviction examined last
-	Rules     fsop.Rules // in force
-	Wall      fsop.Time  // see clock.go
-	DupGone   uint64     // the position of the newest evicted answer to any machine that has no record left
-	Secret    fsop.Seed  // for the handles of new files; zero until an operation came with an arrival
-	Ahead     fsop.Time  // how far wall is ahead of the latest agreed time
+	Last         fsop.Time // of the last operation that may have changed something
+	NextIno      uint64    // never decreases
+	Bytes        uint64    // in use, BytesMax at most
+	Inodes       uint64
+	BytesMax     uint64
+	InodesMax    uint64
+	Seed         fsop.Seed
+	DupMax       uint64            // capacity of the duplicate-request cache, in answers
+	DupCount     uint64            // answers in it
+	DupNext      uint64            // answers ever added to it
+	DupHand      uint64            // the machine that eviction examined last
+	FeatureLevel fsop.FeatureLevel // in force
+	Wall         fsop.Time         // see clock.go
+	DupGone      uint64            // the position of the newest evicted answer to any machine that has no record left
+	Secret       fsop.Seed         // for the handles of new files; zero until an operation came with an arrival
+	Ahead        fsop.Time         // how far wall is ahead of the latest agreed time
 
-	// Older directories and snapshots keep their wide inode numbers until RulesToday (inodes/numbers.go). Both
+	// Older directories and snapshots keep their wide inode numbers until LevelToday (inodes/numbers.go). Both
 	// fields are 0 if the state began with narrow ones.
-	FirstNarrowDir uint64 // NextIno when the rules reached RulesNarrowNumbers
+	FirstNarrowDir uint64 // NextIno when the rules reached LevelNarrowNumbers
 	LastWideLayer  uint64 // the ID of the last snapshot before that
 
 	// Both fields are zero until the handles are renewed (inodes/handles.go).
@@ -51,9 +51,9 @@ const (
 	superMagic = uint64('b')<<56 | 'f'<<48 | 's'<<40 | 'd'<<32 | 2
 	SuperLen   = 11*8 + len(fsop.Seed{})
 
-	superMagicRules = superMagic + 1
-	superLenRules   = SuperLen + 4 + 2*8 + len(fsop.Seed{})
-	superLenAccess  = superLenRules + 8
+	superMagicLevel = superMagic + 1
+	superLenLevel   = SuperLen + 4 + 2*8 + len(fsop.Seed{})
+	superLenAccess  = superLenLevel + 8
 	superLenNarrow  = superLenAccess + 2*8
 	superLenRenewed = superLenNarrow + 8 + len(fsop.Seed{})
 )
@@ -68,22 +68,22 @@ func (s *Super) counters() []*uint64 {
 // Encode returns the record, in the format of the feature level in force.
 func (s *Super) Encode() []byte {
 	magic := superMagic
-	if s.Rules > fsop.RulesFirst {
-		magic = superMagicRules
+	if s.FeatureLevel > fsop.LevelFirst {
+		magic = superMagicLevel
 	}
 	b := AppendNumbers(make([]byte, 0, superLenNarrow), &magic, new(uint64(s.Last)))
 	b = AppendNumbers(b, s.counters()...)
 	b = append(b, s.Seed[:]...)
-	if s.Rules > fsop.RulesFirst {
-		b = binary.BigEndian.AppendUint32(b, uint32(s.Rules))
+	if s.FeatureLevel > fsop.LevelFirst {
+		b = binary.BigEndian.AppendUint32(b, uint32(s.FeatureLevel))
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Wall))
 		b = binary.BigEndian.AppendUint64(b, s.DupGone)
 		b = append(b, s.Secret[:]...)
 	}
-	if s.Rules >= fsop.RulesAccess {
+	if s.FeatureLevel >= fsop.LevelAccess {
 		b = binary.BigEndian.AppendUint64(b, uint64(s.Ahead))
 	}
-	if s.Rules >= fsop.RulesNarrowNumbers {
+	if s.FeatureLevel >= fsop.LevelNarrowNumbers {
 		b = AppendNumbers(b, &s.FirstNarrowDir, &s.LastWideLayer)
 	}
 	if s.RenewedBelow > 0 {
@@ -92,39 +92,39 @@ func (s *Super) Encode() []byte {
 	return b
 }
 
-// Decode reads a record. The error is a *fsop.RulesError if a later release has written it.
+// Decode reads a record. The error is a *fsop.LevelError if a later release has written it.
 func (s *Super) Decode(b []byte) error {
 	switch {
 	case len(b) == SuperLen && binary.BigEndian.Uint64(b) == superMagic:
-		s.Rules = fsop.RulesFirst
-	case len(b) >= SuperLen+4 && binary.BigEndian.Uint64(b) == superMagicRules:
+		s.FeatureLevel = fsop.LevelFirst
+	case len(b) >= SuperLen+4 && binary.BigEndian.Uint64(b) == superMagicLevel:
 		// Later rules may have a longer record, so the version is checked before the length.
-		s.Rules = fsop.Rules(binary.BigEndian.Uint32(b[SuperLen:]))
-		if s.Rules > fsop.RulesNewest {
-			return &fsop.RulesError{Rules: s.Rules}
+		s.FeatureLevel = fsop.FeatureLevel(binary.BigEndian.Uint32(b[SuperLen:]))
+		if s.FeatureLevel > fsop.LevelNewest {
+			return &fsop.LevelError{FeatureLevel: s.FeatureLevel}
 		}
-		length := superLenRules
-		if s.Rules >= fsop.RulesAccess {
+		length := superLenLevel
+		if s.FeatureLevel >= fsop.LevelAccess {
 			length = superLenAccess
 		}
-		if s.Rules >= fsop.RulesNarrowNumbers {
+		if s.FeatureLevel >= fsop.LevelNarrowNumbers {
 			length = superLenNarrow
 		}
-		if s.Rules >= fsop.RulesRenewal && len(b) == superLenRenewed {
+		if s.FeatureLevel >= fsop.LevelRenewal && len(b) == superLenRenewed {
 			s.RenewedBelow = binary.BigEndian.Uint64(b[superLenNarrow:])
 			s.RenewalKey = fsop.Seed(b[superLenNarrow+8:])
 			b = b[:superLenNarrow]
 		}
-		if s.Rules <= fsop.RulesFirst || len(b) != length {
+		if s.FeatureLevel <= fsop.LevelFirst || len(b) != length {
 			return ErrSuper
 		}
 		s.Wall = fsop.Time(binary.BigEndian.Uint64(b[SuperLen+4:]))
 		s.DupGone = binary.BigEndian.Uint64(b[SuperLen+12:])
 		copy(s.Secret[:], b[SuperLen+20:])
-		if s.Rules >= fsop.RulesAccess {
-			s.Ahead = fsop.Time(binary.BigEndian.Uint64(b[superLenRules:]))
+		if s.FeatureLevel >= fsop.LevelAccess {
+			s.Ahead = fsop.Time(binary.BigEndian.Uint64(b[superLenLevel:]))
 		}
-		if s.Rules >= fsop.RulesNarrowNumbers {
+		if s.FeatureLevel >= fsop.LevelNarrowNumbers {
 			ParseNumbers(b[superLenAccess:], &s.FirstNarrowDir, &s.LastWideLayer)
 		}
 	default:
@@ -141,7 +141,7 @@ func (s *Super) Decode(b []byte) error {
 func (s *Super) Alone() Super {
 	return Super{
 		Last: s.Last, NextIno: s.NextIno, Bytes: s.Bytes, Inodes: s.Inodes, BytesMax: s.BytesMax, InodesMax: s.InodesMax, Seed: s.Seed,
-		DupMax: s.DupMax, Rules: s.Rules, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead, FirstNarrowDir: s.FirstNarrowDir,
+		DupMax: s.DupMax, FeatureLevel: s.FeatureLevel, Wall: s.Wall, Secret: s.Secret, Ahead: s.Ahead, FirstNarrowDir: s.FirstNarrowDir,
 		RenewedBelow: s.RenewedBelow, RenewalKey: s.RenewalKey,
 	}
 }

@@ -74,7 +74,7 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 	switch key.Lo & lockKind {
 	case lockHeld, lockLost:
 		var h heldLock
-		known := key.Lo&lockKind == lockHeld || k.State.Rules >= fsop.RulesLostLocks
+		known := key.Lo&lockKind == lockHeld || k.State.FeatureLevel >= fsop.LevelLostLocks
 		ok = known && h.decode(id, b) && h.first <= h.last && h.last <= fsop.SizeMax
 		owner = h.owner
 	case lockWanted:

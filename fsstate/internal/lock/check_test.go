@@ -68,7 +68,7 @@ func TestCheckFindsInTheLockTable(t *testing.T) {
 
 // soundTable has two locks of one client on a file, and a request and a reservation of another.
 func soundTable(ino uint64) *Table {
-	pairs, state := tree.New(), &inodes.State{Super: layout.Super{Rules: fsop.RulesFirst, Last: 1}}
+	pairs, state := tree.New(), &inodes.State{Super: layout.Super{FeatureLevel: fsop.LevelFirst, Last: 1}}
 	file := inodes.Inode{Ino: ino, Type: fsop.TypeRegular, Nlink: 1}
 	inodes.NewTable(pairs, state, new(layout.Effects), nil).Put(&file)
 	table := NewTable(layout.PartOf(pairs, "lock"), state)

@@ -99,7 +99,7 @@ func (l *locking) count(ino, client uint64, by int64) {
 // (0). By the first rules this evicts expired clients from a full table; by later ones makeRoom
 // does.
 func (l *locking) room(client, n uint64) bool {
-	if l.state.Rules < fsop.RulesLocks && !l.hasRoom(n) {
+	if l.state.FeatureLevel < fsop.LevelLocks && !l.hasRoom(n) {
 		l.reapOldest()
 	}
 	t := l.view().lockTotals()

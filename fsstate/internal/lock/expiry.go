@@ -25,7 +25,7 @@ const (
 
 // silence returns how long a client may be silent.
 func silence(s *inodes.State) fsop.Time {
-	if s.Rules < fsop.RulesLocks {
+	if s.FeatureLevel < fsop.LevelLocks {
 		return fsop.LockExpiry
 	}
 	return fsop.LockSilence
@@ -44,7 +44,7 @@ func (l *locking) seenAt(client uint64) fsop.Time {
 	if l.view().lockClient(client, &c) {
 		at = c.seen
 	}
-	if l.state.Rules >= fsop.RulesLocks {
+	if l.state.FeatureLevel >= fsop.LevelLocks {
 		at = max(at, l.view().lockTotals().awake)
 	}
 	if lapsed(l.state, &c) {
@@ -58,7 +58,7 @@ func (l *locking) seenAt(client uint64) fsop.Time {
 // have expired.
 func (l *locking) watch() {
 	t := l.view().lockTotals()
-	if l.state.Rules < fsop.RulesLocks || t.records == 0 || l.now-t.watched < SeenGrain {
+	if l.state.FeatureLevel < fsop.LevelLocks || t.records == 0 || l.now-t.watched < SeenGrain {
 		return
 	}
 	if l.now-t.watched > WatchGap {
@@ -72,7 +72,7 @@ func (l *locking) watch() {
 // real, so clients' silence counts from here, as after an outage. Otherwise a faulty primary could
 // make live clients expire where clock_skew_ms lets it move the time far to and fro.
 func (table *Table) ClocksCorrected() {
-	if t := table.view().lockTotals(); table.state.Rules >= fsop.RulesAccess && t.records > 0 {
+	if t := table.view().lockTotals(); table.state.FeatureLevel >= fsop.LevelAccess && t.records > 0 {
 		t.awake = table.state.Last
 		table.putLockTotals(t)
 	}
@@ -95,7 +95,7 @@ func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 		}
 	}
 	slices.Sort(dead)
-	if dead = slices.Compact(dead); l.state.Rules < fsop.RulesLocks {
+	if dead = slices.Compact(dead); l.state.FeatureLevel < fsop.LevelLocks {
 		dead = dead[:min(len(dead), 1)]
 	}
 	return dead
@@ -105,7 +105,7 @@ func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 // call it before it looks for conflicts, because waiting requests take what the clients leave. By
 // the first rules, room does this.
 func (l *locking) makeRoom(n uint64) {
-	if l.state.Rules < fsop.RulesLocks || l.hasRoom(n) {
+	if l.state.FeatureLevel < fsop.LevelLocks || l.hasRoom(n) {
 		return
 	}
 	hand := l.reapAfter(l.view().lockTotals().hand, n)

@@ -15,7 +15,9 @@ import (
 const lockMarkMax = 16
 
 // roams reports whether a client with a name is the same at every address.
-func roams(s *inodes.State, name string) bool { return s.Rules >= fsop.RulesFences && leases(s, name) }
+func roams(s *inodes.State, name string) bool {
+	return s.FeatureLevel >= fsop.LevelFences && leases(s, name)
+}
 
 // nameKey is the key of the numbers of the clients with a name.
 func nameKey(s *inodes.State, machine string, c *fsop.LockClient) tree.Key {
@@ -34,7 +36,7 @@ func (v View) roaming(c *fsop.LockClient) []lockClient {
 	return v.lives("", c)
 }
 
-// UnbindAddresses moves the clients with a lease to the keys of RulesFences, which have just come
+// UnbindAddresses moves the clients with a lease to the keys of LevelFences, which have just come
 // into force.
 func (table *Table) UnbindAddresses() {
 	var all []lockClient

@@ -21,8 +21,8 @@ type fileLocks struct {
 	requests  records[*lockRequest]
 	exclusive spans
 	shared    spans
-	rules     fsop.Rules // in force when it was read
-	heard     fsop.Time  // no client with locks here was last heard from before this; 0 if that is unknown
+	level     fsop.FeatureLevel // in force when it was read
+	heard     fsop.Time         // no client with locks here was last heard from before this; 0 if that is unknown
 }
 
 // file returns the locks on a file.
@@ -40,7 +40,7 @@ func (l *locking) file(ino uint64) *fileLocks {
 
 // knownFile returns the cached locks on a file, else nil.
 func (l *locking) knownFile(ino uint64) *fileLocks {
-	if f := l.lockFiles[ino]; f != nil && f.rules == l.state.Rules {
+	if f := l.lockFiles[ino]; f != nil && f.level == l.state.FeatureLevel {
 		return f
 	}
 	return nil
@@ -54,14 +54,14 @@ func (v View) fileLocks(ino uint64) *fileLocks {
 // fileLocksOf is fileLocks for one process of a client.
 func (v View) fileLocksOf(ino, client uint64, svid uint32) *fileLocks {
 	if _, found := v.Get(IndexKey(client, ino)); !found {
-		return &fileLocks{rules: v.State.Rules}
+		return &fileLocks{level: v.State.FeatureLevel}
 	}
 	return v.fileLocksIf(ino, func(h *heldLock) bool { return h.owner.client == client && h.owner.svid == svid })
 }
 
 // fileLocksIf reads the locks whose fixed part satisfies a condition.
 func (v View) fileLocksIf(ino uint64, wanted func(*heldLock) bool) *fileLocks {
-	f := &fileLocks{rules: v.State.Rules}
+	f := &fileLocks{level: v.State.FeatureLevel}
 	var fixed heldLock
 	for id, b := range v.recordsOn(ino, lockHeld) {
 		if !fixed.decodeFixed(id, b) || !wanted(&fixed) {

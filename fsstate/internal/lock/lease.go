@@ -7,7 +7,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// From RulesLease on, clients of NFS version 4.1 have a lease: they call at least every LockLease,
+// From LevelLease on, clients of NFS version 4.1 have a lease: they call at least every LockLease,
 // so a longer silence means that they are gone. The front end that heard a client last measures
 // this silence, because only it knows when it could hear the client at all. Its report (LockRenew)
 // marks the client as lapsed. No time of the state decides that, so no outage and no wrong clock
@@ -25,7 +25,7 @@ const (
 
 // leases reports whether a client with a name has a lease.
 func leases(s *inodes.State, name string) bool {
-	return s.Rules.KnowLeases() && strings.HasPrefix(name, fsop.LockLeased)
+	return s.FeatureLevel.KnowLeases() && strings.HasPrefix(name, fsop.LockLeased)
 }
 
 // lapsed reports whether a client's lease is over.

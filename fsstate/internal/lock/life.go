@@ -10,7 +10,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// From RulesLocks on, a client in the table is one life of a machine, from one restart to the next,
+// From LevelLocks on, a client in the table is one life of a machine, from one restart to the next,
 // identified by its NSM state number. A call from a newer life does not prove that an earlier one
 // is over, because two machines behind one address may have the same name. The records of an
 // earlier life are removed when the machine reports that it has restarted (LockRelease), or when
@@ -41,7 +41,7 @@ func lifeOf(s *inodes.State, lives []lockClient, state uint32) *lockClient {
 	var unknown *lockClient
 	for i := range lives {
 		c := &lives[len(lives)-1-i]
-		if state == 0 || c.state == state || s.Rules < fsop.RulesLocks {
+		if state == 0 || c.state == state || s.FeatureLevel < fsop.LevelLocks {
 			return c
 		}
 		if c.state == 0 && unknown == nil {
@@ -83,7 +83,7 @@ func (l *locking) clientOf(machine string, name *fsop.LockClient, state uint32) 
 	if c == nil {
 		return 0
 	}
-	if l.state.Rules < fsop.RulesLocks && l.endsFormerLife(c, state) {
+	if l.state.FeatureLevel < fsop.LevelLocks && l.endsFormerLife(c, state) {
 		return 0
 	}
 	l.markSeen(c, state)
@@ -246,7 +246,7 @@ func (v View) MayFree(who export.Caller, op *fsop.Op) bool {
 		return false
 	}
 	var n inodes.Inode
-	return v.State.Rules >= fsop.RulesLocks && v.Load(object, &n) == fsop.OK && export.ServedBy(v.View, who.Via, &n) &&
+	return v.State.FeatureLevel >= fsop.LevelLocks && v.Load(object, &n) == fsop.OK && export.ServedBy(v.View, who.Via, &n) &&
 		slices.ContainsFunc(v.lives(op.Machine, client), func(c lockClient) bool {
 			_, has := v.Get(IndexKey(c.number, n.Ino))
 			return has && c.machine == op.Machine

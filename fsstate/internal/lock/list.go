@@ -30,7 +30,7 @@ func (v View) poll(b []byte) (p poll, current bool) {
 // notePoll keeps or ends the note about a request. Clients never say that they have given up, so
 // each new note clears its neighbor if that is old, or if there are too many.
 func (l *locking) notePoll(machine string, a *fsop.Lock, want *heldLock, denied bool) {
-	if l.state.Rules < fsop.RulesHistory || a.Front != fsop.LockPolls {
+	if l.state.FeatureLevel < fsop.LevelAuditLog || a.Front != fsop.LockPolls {
 		return
 	}
 	sum := sha256.Sum256(fsop.AppendValue(nil, a))

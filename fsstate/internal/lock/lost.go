@@ -9,7 +9,7 @@ import (
 )
 
 // NFS 3 cannot tell a client that its lock is gone, and its writes name no lock. So from
-// RulesLostLocks on, each lock that is taken from an expired client without a lease leaves a record
+// LevelLostLocks on, each lock that is taken from an expired client without a lease leaves a record
 // of the loss. It blocks nobody, but the client's host cannot change the file's data while it may
 // rely on the lock: until the owner unlocks those bytes, or the host locks any of them again.
 //
@@ -21,7 +21,7 @@ import (
 func (l *locking) expire(number, contested uint64) {
 	var c lockClient
 	_, indexed := l.tree.Get(IndexKey(number, contested)) // if not, the state is corrupt, and callers would loop for ever
-	if l.state.Rules < fsop.RulesLostLocks || !indexed || !l.view().lockClient(number, &c) || leases(l.state, c.client.Name) {
+	if l.state.FeatureLevel < fsop.LevelLostLocks || !indexed || !l.view().lockClient(number, &c) || leases(l.state, c.client.Name) {
 		l.dropClient(number)
 		return
 	}

@@ -81,7 +81,7 @@ func lockFrontKey(tag uint64, front string, id uint64) tree.Key {
 	return tree.Key{Hi: tag | binary.BigEndian.Uint64(sum[:])&lockLowMask, Lo: id}
 }
 
-// lockTotals are the table's counters, and from RulesLocks on the state of expiry.
+// lockTotals are the table's counters, and from LevelLocks on the state of expiry.
 type lockTotals struct {
 	nextClient uint64 // never decreases, nor does nextID
 	nextID     uint64
@@ -94,12 +94,12 @@ type lockTotals struct {
 
 const (
 	lockTotalsLen      = 24
-	lockTotalsRulesLen = lockTotalsLen + 24
+	lockTotalsLevelLen = lockTotalsLen + 24
 )
 
 func (v View) lockTotals() lockTotals {
 	b, ok := v.Get(lockTotalsKey())
-	if !ok || len(b) != lockTotalsLen && len(b) != lockTotalsRulesLen {
+	if !ok || len(b) != lockTotalsLen && len(b) != lockTotalsLevelLen {
 		return lockTotals{nextClient: 1, nextID: 1}
 	}
 	t := lockTotals{
@@ -112,17 +112,17 @@ func (v View) lockTotals() lockTotals {
 }
 
 func (table *Table) putLockTotals(t lockTotals) {
-	b := make([]byte, 0, lockTotalsRulesLen)
+	b := make([]byte, 0, lockTotalsLevelLen)
 	for _, n := range [...]uint64{t.nextClient, t.nextID, t.records, t.hand, uint64(t.watched), uint64(t.awake)} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	if table.state.Rules < fsop.RulesLocks {
+	if table.state.FeatureLevel < fsop.LevelLocks {
 		b = b[:lockTotalsLen]
 	}
 	table.tree.Put(lockTotalsKey(), b)
 }
 
-// lockClient is a client machine in the table; from RulesLocks on, one life of it.
+// lockClient is a client machine in the table; from LevelLocks on, one life of it.
 type lockClient struct {
 	number  uint64
 	machine string

@@ -5,7 +5,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// From RulesLocks on, the address of the server that a process calls is part of the owner of its
+// From LevelLocks on, the address of the server that a process calls is part of the owner of its
 // locks. Two cases remain in which it is not known:
 //
 //   - Locks from the time of the first rules have no server.
@@ -18,7 +18,7 @@ import (
 // ownerFor returns the owner of a wanted lock as the locks and requests on the file name it.
 func ownerFor(s *inodes.State, o lockOwner, file func() *fileLocks) lockOwner {
 	o = identity(s, o)
-	if s.Rules < fsop.RulesLocks || o.client == 0 || file().has(o) {
+	if s.FeatureLevel < fsop.LevelLocks || o.client == 0 || file().has(o) {
 		return o
 	}
 	return file().ownerAmong(o, func(server string) match {
@@ -36,7 +36,7 @@ func ownerFor(s *inodes.State, o lockOwner, file func() *fileLocks) lockOwner {
 // givesUp the process may have called another server before.
 func ownerBy(s *inodes.State, sum uint32, givesUp bool, o lockOwner, file func() *fileLocks) lockOwner {
 	o = identity(s, o)
-	if s.Rules < fsop.RulesLocks || o.client == 0 {
+	if s.FeatureLevel < fsop.LevelLocks || o.client == 0 {
 		return o
 	}
 	return file().ownerAmong(o, func(server string) match {
@@ -93,7 +93,7 @@ func (f *fileLocks) has(owner lockOwner) bool {
 // identity returns what distinguishes an owner from others: everything but its handle, or by the
 // first rules everything but the server.
 func identity(s *inodes.State, o lockOwner) lockOwner {
-	if s.Rules >= fsop.RulesLocks {
+	if s.FeatureLevel >= fsop.LevelLocks {
 		o.oh = ""
 	} else {
 		o.server = ""

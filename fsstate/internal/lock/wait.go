@@ -134,7 +134,7 @@ func (l *locking) grant(ino uint64, r *lockRequest) (downgraded bool) {
 	return downgraded
 }
 
-// Cancel cancels a request. From RulesAccess on, its answer tells the owner whether it has the
+// Cancel cancels a request. From LevelAccess on, its answer tells the owner whether it has the
 // lock. FreeBSD relies on that: a process that is interrupted while it waits keeps the lock if
 // there is nothing to cancel, and refuses the callback (nlm_setlock).
 func (table *Table) Cancel(op *fsop.Op, a *fsop.LockCancel, now fsop.Time) *fsop.LockResult {
@@ -152,7 +152,7 @@ func (table *Table) Cancel(op *fsop.Op, a *fsop.LockCancel, now fsop.Time) *fsop
 			return l.result(fsop.OK)
 		}
 	}
-	if l.state.Rules >= fsop.RulesAccess {
+	if l.state.FeatureLevel >= fsop.LevelAccess {
 		if !l.file(n.Ino).holds(&want) {
 			return l.result(fsop.OK) // cancelled before, or the owner refused the lock
 		}

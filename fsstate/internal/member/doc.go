@@ -11,7 +11,7 @@
 // them by signed commands. Each replica also votes for its own file through its internal client;
 // when a quorum votes alike, the state takes over what changed compared with the last file taken
 // over. Edited files thus take effect everywhere at once, and no file undoes an operator's command.
-// From fsop.RulesSignedMembers on, a cluster with an operator takes no member from a file, except
+// From fsop.LevelSignedMembers on, a cluster with an operator takes no member from a file, except
 // the heir of a rescue (rescue.go).
 //
 // The file system is full before the replicas' disks are (room.go, internal/server). Equal disks

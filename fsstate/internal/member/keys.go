@@ -82,8 +82,8 @@ func loadKeys(r tree.Reader) (*memberKeys, error) {
 func (t *Table) SetKey(a *fsop.SetKey) *fsop.SetKeyResult {
 	version, keys := t.roster.MemberKeys()
 	r := &fsop.SetKeyResult{Version: version}
-	var o fsop.KeyOrder
-	if r.Status = t.DecodeOrder(fsop.KeyOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+	var o fsop.KeyCommand
+	if r.Status = t.DecodeCommand(fsop.KeyCommandDomain, a.Command, a.Signature, &o); r.Status != fsop.OK {
 		return r
 	}
 	now, replaced := t.roster.Key(o.Member)

@@ -54,7 +54,7 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 		t.Command = Command{m.Name, t.describe(before, command)}
 	}
 	if next.Ends(t.Epoch) && !before.Ends(t.Epoch) {
-		t.Command.Order = "member: the replicas change"
+		t.Command.Command = "member: the replicas change"
 		t.dropRetiredVotes()
 		t.effects.Invalidate() // no replica seals the epoch while a read lease is in force
 	}
@@ -64,7 +64,7 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 // describe returns the audit log's text for a command that a ledger has accepted.
 func (t *Table) describe(l fsop.Ledger, command []byte) string {
 	d, describes := l.(fsop.LedgerDescriber)
-	if describes && t.super.Rules >= fsop.RulesMemberRecords {
+	if describes && t.super.FeatureLevel >= fsop.LevelMemberRecords {
 		return d.Describe(command)
 	}
 	return "member: another plan for the replicas"

@@ -48,7 +48,7 @@ func (t *Table) voteWithoutMembers(via fsop.FrontEnd, file fsop.Configuration, v
 		return r
 	}
 	t.closeVote(&next)
-	t.Command.Order = record
+	t.Command.Command = record
 	r.Version, r.Taken = next.Version, true
 	return r
 }

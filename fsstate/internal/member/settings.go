@@ -107,7 +107,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 		_, now := fsop.SearchMember(c.Members, m.ID)
 		if now || !before && (!m.Operator || !others) {
 			next = append(next, m)
-		} else if _, ordered := t.roster.Key(m.ID); ordered || (m.Operator && t.super.Rules >= fsop.RulesRevoked) {
+		} else if _, ordered := t.roster.Key(m.ID); ordered || (m.Operator && t.super.FeatureLevel >= fsop.LevelRevoked) {
 			s.Removed = append(s.Removed, m.ID)
 		}
 	}
@@ -135,7 +135,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 // is no change if c only repeats orders that have added an operator or replaced its key.
 func (t *Table) hasOtherOperators(s *fsop.Settings, c fsop.Configuration) bool {
 	before, now := operators(s.Taken.Members), operators(c.Members)
-	if t.super.Rules >= fsop.RulesRevoked {
+	if t.super.FeatureLevel >= fsop.LevelRevoked {
 		before = operators(normal(s.Taken, t.roster.Key).Members)
 		now = slices.DeleteFunc(now, func(m fsop.Member) bool {
 			_, taken := fsop.SearchMember(before, m.ID)

@@ -9,8 +9,8 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// settingsOrderMax is the maximum number of clients in one order.
-const settingsOrderMax = 64
+// settingsCommandMax is the maximum number of clients in one order.
+const settingsCommandMax = 64
 
 // SetSettings executes fsop.SetSettings.
 func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
@@ -21,8 +21,8 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 		return r
 	}
 	r.Version = now.Version
-	var o fsop.SettingsOrder
-	if r.Status = t.DecodeOrder(fsop.SettingsOrderDomain, a.Order, a.Signature, &o); r.Status != fsop.OK {
+	var o fsop.SettingsCommand
+	if r.Status = t.DecodeCommand(fsop.SettingsCommandDomain, a.Command, a.Signature, &o); r.Status != fsop.OK {
 		return r
 	}
 	next := *now
@@ -31,7 +31,7 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 	next.Resized.Bytes = now.Resized.Bytes || o.MaxBytes != 0
 	next.Resized.Inodes = now.Resized.Inodes || o.MaxInodes != 0
 	switch {
-	case len(o.Add)+len(o.Remove) > settingsOrderMax:
+	case len(o.Add)+len(o.Remove) > settingsCommandMax:
 		r.Status = fsop.EFBIG
 	case o.Replaces != now.Version:
 		r.Status = fsop.ENOTSYNC
@@ -51,7 +51,7 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 }
 
 // changeMembers applies an order to settings.
-func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsOrder) fsop.Status {
+func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsCommand) fsop.Status {
 	for _, id := range o.Remove {
 		i, ok := fsop.SearchMember(s.Members, id)
 		if !ok {
@@ -91,7 +91,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		r.Status = fsop.EINVAL
 		return r
 	}
-	if t.roster.Settings.IgnoresFiles(t.super.Rules) {
+	if t.roster.Settings.IgnoresFiles(t.super.FeatureLevel) {
 		return t.voteWithoutMembers(via, a.Configuration, vote)
 	}
 	next := new(fsop.Settings)
@@ -104,7 +104,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 		t.storeParts(voteOf(via), nil)
 		return r
 	}
-	remembers := t.super.Rules >= fsop.RulesRevoked
+	remembers := t.super.FeatureLevel >= fsop.LevelRevoked
 	if remembers && (t.roster.FormerOperator(a.Configuration.Members) != nil || t.leavesNoOperator(*next, configured)) {
 		t.storeParts(voteOf(via), nil)
 		r.Status = fsop.ESTALE
@@ -125,7 +125,7 @@ func (t *Table) VoteSettings(via fsop.FrontEnd, a *fsop.VoteSettings) *fsop.Vote
 	}
 	t.closeVote(next)
 	if r.Version > 0 {
-		t.Command.Order = editedFile
+		t.Command.Command = editedFile
 	}
 	r.Version, r.Taken = next.Version, true
 	return r

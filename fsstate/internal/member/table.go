@@ -58,8 +58,8 @@ type Table struct {
 
 // Command is an operator's command. By is who signed it, because anybody may pass it on.
 type Command struct {
-	By    string
-	Order any // a decoded order, or a text
+	By      string
+	Command any // a decoded order, or a text
 }
 
 // NewTable returns the table in its part of a tree.
@@ -88,24 +88,24 @@ func (ro *Roster) MayAudit(via fsop.FrontEnd) fsop.Status {
 	return fsop.EPERM
 }
 
-// DecodeOrder verifies an operator's signature on an order for a domain, and decodes the order.
-func (t *Table) DecodeOrder(domain string, order, signature []byte, into any) fsop.Status {
-	message := append([]byte(domain), order...)
+// DecodeCommand verifies an operator's signature on an order for a domain, and decodes the order.
+func (t *Table) DecodeCommand(domain string, command, signature []byte, into any) fsop.Status {
+	message := append([]byte(domain), command...)
 	switch {
 	case t.roster.Settings != nil:
 		t.Command.By = t.signer(message, signature)
 		if t.Command.By == "" {
 			return fsop.EPERM
 		}
-	case t.super.Rules.KnowSettings() && t.Replicas > 0:
+	case t.super.FeatureLevel.KnowSettings() && t.Replicas > 0:
 		return fsop.EAGAIN // replicas' configurations may differ; the state will soon say who the operators are
 	case t.Signed == nil || !t.Signed(t.roster.Key, message, signature):
 		return fsop.EPERM
 	}
-	if fsop.DecodeAll(order, into) != nil {
+	if fsop.DecodeAll(command, into) != nil {
 		return fsop.EBADOP
 	}
-	t.Command.Order = into
+	t.Command.Command = into
 	return fsop.OK
 }
 

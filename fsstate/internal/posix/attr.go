@@ -35,14 +35,14 @@ func checkAndSet(t *inodes.Table, c *fsop.Cred, n *inodes.Inode, a *fsop.SetAttr
 		return s
 	}
 	// An exclusive CREATE leaves the mode to this call. A snapshot may have come between the two.
-	completes := n.Exclusive && t.State.Rules >= fsop.RulesReplace
+	completes := n.Exclusive && t.State.FeatureLevel >= fsop.LevelReplace
 	if !completes && !t.State.RoomToTruncate(n, a.Set.Size) && !t.RoomToPreserve(n.Ino) {
 		return fsop.ENOSPC
 	}
 	if s := t.MaySetLists(c, n, listsAfter(n, &a.Set)); s != fsop.OK {
 		return s
 	}
-	if t.State.Rules < fsop.RulesRestore && shrinkStep(t, c, n, a, now) || a.Set.Size != nil && !t.ClearTails(n, *a.Set.Size, t.Step()) {
+	if t.State.FeatureLevel < fsop.LevelRestore && shrinkStep(t, c, n, a, now) || a.Set.Size != nil && !t.ClearTails(n, *a.Set.Size, t.Step()) {
 		return fsop.EAGAIN
 	}
 	setAttrs(t, c, n, &a.Set, now)
@@ -208,7 +208,7 @@ func Grants(v inodes.View, n *inodes.Inode, c *fsop.Cred) uint32 {
 		grant(write, fsop.AccessModify|fsop.AccessExtend)
 		grant(exec, fsop.AccessExecute)
 	}
-	if v.State.Rules >= fsop.RulesXattrs && n.TakesXattrs() {
+	if v.State.FeatureLevel >= fsop.LevelXattrs && n.TakesXattrs() {
 		grant(true, fsop.AccessXattrList)
 		grant(read, fsop.AccessXattrRead)
 		grant(n.MayWriteXattrs(c) == fsop.OK, fsop.AccessXattrWrite)

@@ -71,7 +71,7 @@ func Create(t *inodes.Table, c *fsop.Cred, a *fsop.Create, now fsop.Time) *fsop.
 	if a.How == fsop.Exclusive {
 		n.Exclusive, n.Extra, set = true, a.Verf, fsop.SetAttrs{}
 	}
-	if t.State.Rules >= fsop.RulesUpgradeTest && set.Mode != nil {
+	if t.State.FeatureLevel >= fsop.LevelUpgradeTest && set.Mode != nil {
 		mode := *set.Mode &^ 0o077
 		set.Mode = &mode
 	}
@@ -81,7 +81,7 @@ func Create(t *inodes.Table, c *fsop.Cred, a *fsop.Create, now fsop.Time) *fsop.
 // createExisting answers a Create whose name exists (RFC 1813 §3.3.8). UNCHECKED changes only the
 // size, if one is given.
 //
-// From RulesAccess on, UNCHECKED fails for callers whom the mode does not let read and write the
+// From LevelAccess on, UNCHECKED fails for callers whom the mode does not let read and write the
 // file. Linux since version 6.10 opens a name that it does not know with CREATE alone, and after a
 // success it checks no permission, as if the file were new (nfs_atomic_open_v23). After EEXIST it
 // looks the name up and checks as usual. The owner is no exception: the right to use an open file
@@ -100,7 +100,7 @@ func createExisting(t *inodes.Table, c *fsop.Cred, a *fsop.Create, ino uint64, p
 		}
 		return &fsop.CreateResult{Object: n.Handle(), Attr: n.Attr(), Dir: p.wcc}
 	}
-	if t.State.Rules >= fsop.RulesAccess && !n.Permits(c, inodes.MayRead|inodes.MayWrite) || !mayInheritAgain(&n, c, &p.dir, a.Set.Mode) {
+	if t.State.FeatureLevel >= fsop.LevelAccess && !n.Permits(c, inodes.MayRead|inodes.MayWrite) || !mayInheritAgain(&n, c, &p.dir, a.Set.Mode) {
 		return p.failed(fsop.EEXIST)
 	}
 	if a.Set.Size != nil {

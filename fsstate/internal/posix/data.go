@@ -51,7 +51,7 @@ func Write(t *inodes.Table, op *fsop.Op, a *fsop.Write, now fsop.Time) *fsop.Wri
 	if s := t.View().Load(a.Object, &n); s != fsop.OK {
 		return &fsop.WriteResult{Head: fsop.Head{Status: s}}
 	}
-	if a.Offset == fsop.AtEnd && t.State.Rules >= fsop.RulesAppend {
+	if a.Offset == fsop.AtEnd && t.State.FeatureLevel >= fsop.LevelAppend {
 		a = &fsop.Write{Object: a.Object, Offset: n.Size, Data: a.Data}
 	}
 	wcc := n.WccBefore()

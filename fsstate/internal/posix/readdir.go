@@ -55,7 +55,7 @@ func List(v inodes.View, c *fsop.Cred, dir *inodes.Inode, a *fsop.ReadDir, fill 
 		return &fsop.ReadDirResult{Head: fsop.Head{Status: fsop.EBADCOOKIE}, Dir: dir.Attr()}
 	}
 	l := Listing{v: v, a: a, R: &fsop.ReadDirResult{Dir: dir.Attr()}}
-	l.plus = a.Plus && (v.State.Rules < fsop.RulesFences || dir.Permits(c, inodes.MayExec)) // a handle leads past the permission to search
+	l.plus = a.Plus && (v.State.FeatureLevel < fsop.LevelFences || dir.Permits(c, inodes.MayExec)) // a handle leads past the permission to search
 	l.R.EOF = fill(&l)
 	if l.plus {
 		v.Each(len(l.R.Entries), func(i int) {
@@ -103,7 +103,7 @@ func (l *Listing) Add(name []byte, cookie, ino uint64) bool {
 	if l.a.Plus {
 		size = uint64(listEntryPlusMax + len(name))
 	}
-	if l.bytes+size > listMax || l.plus && len(l.R.Entries) == ListedMax && l.v.State.Rules >= fsop.RulesReach {
+	if l.bytes+size > listMax || l.plus && len(l.R.Entries) == ListedMax && l.v.State.FeatureLevel >= fsop.LevelReach {
 		return false
 	}
 	spent := l.spent

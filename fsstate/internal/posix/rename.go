@@ -128,7 +128,7 @@ func (m *move) hides() bool { return fsop.Silly(m.dst.name) && !fsop.Silly(m.src
 
 // roomForVersions reports whether snapshots may keep what the rename changes.
 func (m *move) roomForVersions(t *inodes.Table) bool {
-	replaces := m.replaces && t.State.Rules >= fsop.RulesReplace
+	replaces := m.replaces && t.State.FeatureLevel >= fsop.LevelReplace
 	if m.hides() || m.refills || replaces {
 		return true // it removes a file, which must work on a full file system
 	}

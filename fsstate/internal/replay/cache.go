@@ -51,7 +51,7 @@ func (c *Cache) Find(via fsop.FrontEnd, o *fsop.Op, op []byte, arrival *fsop.Arr
 // call is a retransmission.
 func (c *Cache) firstAnswer(e *Entry, xid uint32, now fsop.Time) []byte {
 	e.machine = c.DupMachine(e.call.Machine)
-	if first, ok := c.dupFind(e.call, &e.machine); ok && first.retransmitted(xid, e.arrival, c.super.Rules, c.super.LastAt(now)) {
+	if first, ok := c.dupFind(e.call, &e.machine); ok && first.retransmitted(xid, e.arrival, c.super.FeatureLevel, c.super.LastAt(now)) {
 		return first.result
 	}
 	return nil

@@ -24,7 +24,7 @@ import (
 // the address of a client with a session (Arrival.Client).
 //
 // Some programs start with the same transaction ids each time, so the same bytes may also be a new
-// call. From RulesData on the state distinguishes the two by how calls arrived (Arrival). Without
+// call. From LevelData on the state distinguishes the two by how calls arrived (Arrival). Without
 // that, an answer is valid for DupWindow.
 //
 // machine.go decides which answers are evicted.
@@ -159,14 +159,14 @@ func parseDupAnswer(b []byte) (hash tree.Key, a dupAnswer, ok bool) {
 
 // retransmitted reports whether a new call with the same bytes as the answered one is its
 // retransmission. Otherwise it is another call, of a restarted client.
-func (a *dupAnswer) retransmitted(xid uint32, again *fsop.Arrival, rules fsop.Rules, now fsop.Time) bool {
+func (a *dupAnswer) retransmitted(xid uint32, again *fsop.Arrival, level fsop.FeatureLevel, now fsop.Time) bool {
 	age := now - a.at
 	switch first := a.arrival; {
 	case first == nil || again == nil:
 		return age <= DupWindow
 	case first.Conn == again.Conn:
 		return true
-	case rules >= fsop.RulesRuns && again.Client.Name == "" && again.Conn.LaterRunThan(first.Conn):
+	case level >= fsop.LevelRuns && again.Client.Name == "" && again.Conn.LaterRunThan(first.Conn):
 		// A session has sequence numbers of its own, which a restarted client does not repeat.
 		return false
 	case first.Past && first.First == again.First:

@@ -16,7 +16,7 @@ import (
 // When the whole cache is full, it evicts
 //
 //   - by the first rules, the answers of each machine in turn,
-//   - from RulesData on, the oldest generation among several machines, so that answers to silent
+//   - from LevelData on, the oldest generation among several machines, so that answers to silent
 //     machines do not displace recent ones. The state then keeps the position of each machine's
 //     newest evicted answer (see Arrival).
 
@@ -40,7 +40,7 @@ type DupMachine struct {
 	// By the first rules: the time of the last answer in each.
 	last, olderLast fsop.Time
 
-	// From RulesData on: the positions (Answer.Position) of the newer one's first answer, and of
+	// From LevelData on: the positions (Answer.Position) of the newer one's first answer, and of
 	// the last answer in each.
 	begun, lastAt, olderAt uint64
 	gone                   uint64 // of the newest evicted answer
@@ -81,7 +81,7 @@ func (c *Cache) putDupMachine(machine uint64, m *DupMachine) {
 	}
 	record := [...]uint64{m.generation, m.count, uint64(m.last), m.older, uint64(m.olderLast), 0, 0}
 	length := dupMachineFirst
-	if c.super.Rules >= fsop.RulesData {
+	if c.super.FeatureLevel >= fsop.LevelData {
 		record = [...]uint64{m.generation, m.count, m.older, m.begun, m.lastAt, m.olderAt, m.gone}
 		length = dupMachineLen
 	}
@@ -113,19 +113,19 @@ func (c *Cache) Add(e *Entry, result []byte) {
 	c.putDupMachine(call.Machine, m)
 	s.DupCount += added
 	switch {
-	case s.Rules >= fsop.RulesData:
+	case s.FeatureLevel >= fsop.LevelData:
 		c.makeRoom()
 	case s.DupNext%DupSweep == 0 || s.DupCount > s.DupMax:
 		c.sweep()
 	}
 }
 
-// generationFull reports whether a machine's next answer begins a new generation. From RulesData
+// generationFull reports whether a machine's next answer begins a new generation. From LevelData
 // on, when the cache is half full, a generation also ends when all machines together have received
 // that share of answers since it began. So busy machines leave room to others, and have old
 // generations to evict.
 func generationFull(s *layout.Super, m *DupMachine) bool {
-	if s.Rules < fsop.RulesData {
+	if s.FeatureLevel < fsop.LevelData {
 		return m.count >= max(1, s.DupMax/DupShareFirst)
 	}
 	share := max(1, s.DupMax/dupShare)

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// From fsop.RulesToday on, a copy at another path gets no reader whom its source keeps out, either
+// From fsop.LevelToday on, a copy at another path gets no reader whom its source keeps out, either
 // in the snapshot or today (inodes/today.go). The state knows no user's groups, so it compares the
 // rights themselves: each guard of the source must be open to all, or be matched by the copy or by a
 // directory above that. Otherwise the copy is for its owner alone. If that happens to the top
@@ -35,7 +35,7 @@ type copyJudge struct {
 // limitCopy takes from the model of a copy in a directory the rights that the copy must not have. It
 // reports whether there were any.
 func (j *restoring) limitCopy(old *inodes.Inode, dir uint64) bool {
-	if !j.elsewhere || j.State.Rules < fsop.RulesToday || old.Mode&0o077 == 0 || old.Type == fsop.TypeSymlink {
+	if !j.elsewhere || j.State.FeatureLevel < fsop.LevelToday || old.Mode&0o077 == 0 || old.Type == fsop.TypeSymlink {
 		return false
 	}
 	if j.judge == nil || j.judge.dir != dir || j.judge.owner != old.UID {
@@ -82,9 +82,9 @@ type wayToTop struct {
 
 func (j *restoring) findWayToTop() *wayToTop {
 	w := &wayToTop{all: map[uint64]bool{}}
-	order := restoreOrder(j.View(), &j.job)
-	w.copy, _ = j.View().DirectoryAt(order.To)
-	source := path.Clean(order.Path)
+	command := restoreCommand(j.View(), &j.job)
+	w.copy, _ = j.View().DirectoryAt(command.To)
+	source := path.Clean(command.Path)
 	if source != "/" && !j.exportedThen(j.job.Source) {
 		above, _ := j.then().DirectoryAt(path.Dir(source))
 		w.then, _ = j.closedAbove(j.then(), above)

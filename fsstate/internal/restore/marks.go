@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// From fsop.RulesRestoreChanges on, a restore marks the inodes that have changed since its
+// From fsop.LevelRestoreChanges on, a restore marks the inodes that have changed since its
 // snapshot, and the directories above them in the snapshot. The layers list these inodes. Each
 // marked directory has a list of its marked children. These have no names, because finding a name
 // would take a search of the whole directory.
@@ -72,7 +72,7 @@ func get[T any](v inodes.View, k tree.Key) (record T, ok bool) {
 // usesMarks reports whether marks can save this restore any work.
 func (j *restoring) usesMarks() bool {
 	var top inodes.Inode
-	if j.State.Rules < fsop.RulesRestoreChanges || j.elsewhere {
+	if j.State.FeatureLevel < fsop.LevelRestoreChanges || j.elsewhere {
 		return false
 	}
 	return j.then().Inode(j.job.Source, &top) && top.Type == fsop.TypeDirectory

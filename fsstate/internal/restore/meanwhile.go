@@ -7,7 +7,7 @@ import (
 	"bfsd/internal/core/tree"
 )
 
-// From fsop.RulesToday on, a restore undoes only what happened before it began, which its first
+// From fsop.LevelToday on, a restore undoes only what happened before it began, which its first
 // snapshot has. No snapshot has what users do later. So each change of theirs to an old inode leaves
 // a mark, and the walks keep such a file as it is and where it is. Of a directory they keep the place
 // and the attributes.
@@ -26,7 +26,7 @@ var present = []byte{1}
 
 // Watch makes users' changes leave marks, if a restore runs at a feature level that knows them.
 func (t *Restorer) Watch() {
-	if _, running := load(t.View()); running && t.State.Rules >= fsop.RulesToday {
+	if _, running := load(t.View()); running && t.State.FeatureLevel >= fsop.LevelToday {
 		t.Keys.Put(watchKey, present)
 	}
 }
@@ -93,7 +93,7 @@ func (j *restoring) keeps(n *inodes.Inode) bool {
 
 // madeMeanwhile reports whether a live inode is younger than the restore.
 func (j *restoring) madeMeanwhile(n *inodes.Inode) bool {
-	return j.State.Rules >= fsop.RulesToday && n.Ino >= j.job.Born
+	return j.State.FeatureLevel >= fsop.LevelToday && n.Ino >= j.job.Born
 }
 
 // beforeRevival deals with the mark of an old inode for which a new one is about to be made. A user
@@ -112,7 +112,7 @@ func (j *restoring) beforeRevival(ino uint64) {
 // placeLeft brings back a marked child that a user has taken out of its directory after the second
 // walk had passed its name. It reports whether it has dealt with the child's link, at a slot.
 func (j *restoring) placeLeft(dir *inodes.Inode, slot uint64, old *inodes.Inode) bool {
-	if j.State.Rules < fsop.RulesToday || j.job.Progress.State != fsop.RestorePlacing {
+	if j.State.FeatureLevel < fsop.LevelToday || j.job.Progress.State != fsop.RestorePlacing {
 		return false
 	}
 	name, source := entryAt(j.then(), dir.Ino, j.then().LostSlot(old.Ino, dir.Ino))
@@ -132,7 +132,7 @@ func (j *restoring) placeLeft(dir *inodes.Inode, slot uint64, old *inodes.Inode)
 func (j *restoring) noteRemoved() {
 	var old inodes.Inode
 	placing := j.job.Progress.State == fsop.RestorePlacing
-	if placing && j.State.Rules >= fsop.RulesToday && j.then().Inode(j.job.At.Source, &old) {
+	if placing && j.State.FeatureLevel >= fsop.LevelToday && j.then().Inode(j.job.At.Source, &old) {
 		j.note(fsop.RestoreMissing, &old)
 	}
 }

@@ -20,7 +20,7 @@ var firstNoteKey, lastNoteKey = noteKey(0, 0), noteKey(fsop.RestoreClosed, fsop.
 
 // note records an exception, and counts it once.
 func (j *restoring) note(why fsop.RestoreException, n *inodes.Inode) {
-	if j.State.Rules < fsop.RulesToday {
+	if j.State.FeatureLevel < fsop.LevelToday {
 		j.job.Progress.Skipped++
 		return
 	}

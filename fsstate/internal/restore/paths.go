@@ -19,7 +19,7 @@ func pathNames(path string) (names []string, ok bool) {
 }
 
 // checkPaths returns the inode to restore, or says in r what is wrong with a path.
-func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder, r *fsop.CommandSnapshotsResult) (source uint64) {
+func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreCommand, r *fsop.CommandSnapshotsResult) (source uint64) {
 	names, ok := pathNames(o.Path)
 	if !ok {
 		r.Status, r.Failed = fsop.EINVAL, fsop.Clipped(o.Path)
@@ -28,7 +28,7 @@ func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder, r *fsop.Co
 	n, tried, s := v.Of(l).Follow(o.Path)
 	if s != fsop.OK {
 		job, _ := load(v)
-		if last := restoreOrder(v, &job); o.Snapshot != last.Undo || o.Path != cmp.Or(last.To, last.Path) || o.To != "" {
+		if last := restoreCommand(v, &job); o.Snapshot != last.Undo || o.Path != cmp.Or(last.To, last.Path) || o.To != "" {
 			r.Status, r.Failed = s, "/"+strings.Join(names[:tried], "/")
 		}
 		return 0
@@ -56,7 +56,7 @@ func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder, r *fsop.Co
 // exportLeft returns the path of an export whose files a restore would put into another; "" if
 // there is none. A directory that is still there after the end of its export does not count: an
 // operator has opened it already.
-func exportLeft(v inodes.View, l *inodes.Layer, o *fsop.RestoreOrder) string {
+func exportLeft(v inodes.View, l *inodes.Layer, o *fsop.RestoreCommand) string {
 	now, then := v.State.Policy, v.Of(l).FormerPolicy()
 	if now == nil {
 		return ""

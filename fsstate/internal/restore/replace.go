@@ -14,7 +14,7 @@ const replaceDepthMax = 64
 func (j *restoring) replaceAtOnce(dir *inodes.Inode, name string, old *inodes.Inode) {
 	var n inodes.Inode
 	single := old.Type != fsop.TypeDirectory && old.Nlink == 1
-	if j.State.Rules < fsop.RulesRestoreChanges || !single || j.View().Inode(old.Ino, &n) {
+	if j.State.FeatureLevel < fsop.LevelRestoreChanges || !single || j.View().Inode(old.Ino, &n) {
 		return
 	}
 	whole := inodes.Need{Used: old.Used, Live: old.Used + inodes.EntryCharge(name), Inodes: 1}
@@ -24,7 +24,7 @@ func (j *restoring) replaceAtOnce(dir *inodes.Inode, name string, old *inodes.In
 	free, _, _ := j.View().Find(dir.Ino, name)
 	if !j.places.Near(old.Ino) {
 		j.places.Jump()
-		if j.State.Rules >= fsop.RulesToday { // the directory's other old files are probably its neighbors
+		if j.State.FeatureLevel >= fsop.LevelToday { // the directory's other old files are probably its neighbors
 			j.View().ReadAhead(old.Ino, j.layer.ID, true, func() []uint64 { return inodes.Neighbors(old.Ino) })
 			j.places.Visit(j.View(), old.Ino)
 		}

@@ -10,7 +10,7 @@
 // inode that still exists outside the restored tree stays there, and a copy takes its place. Files
 // that are made during the restore stay, and so do those that are changed (meanwhile.go).
 //
-// From fsop.RulesRestoreChanges on, the walks visit only what has changed (marks.go, changes.go), and
+// From fsop.LevelRestoreChanges on, the walks visit only what has changed (marks.go, changes.go), and
 // the first one brings a replaced file back at once (replace.go).
 //
 // Overwritten pages are copied back, while the snapshot of the present keeps what replaced them.
@@ -76,10 +76,10 @@ func load(v inodes.View) (r restore, running bool) {
 	return r, r.Progress.State.Running()
 }
 
-func restoreOrder(v inodes.View, r *restore) fsop.RestoreOrder {
+func restoreCommand(v inodes.View, r *restore) fsop.RestoreCommand {
 	path, _ := v.Get(restorePathKey)
 	to, _ := v.Get(restoreToKey)
-	return fsop.RestoreOrder{Snapshot: r.Snapshot, Path: string(path), To: string(to), Undo: r.Undo, Open: r.Open}
+	return fsop.RestoreCommand{Snapshot: r.Snapshot, Path: string(path), To: string(to), Undo: r.Undo, Open: r.Open}
 }
 
 // fits reports whether a restore may take so much. The live files stay within the file
@@ -94,7 +94,7 @@ func fits(s *inodes.State, n inodes.Need) bool {
 
 // Start checks an order, takes its snapshot and records the restore. The caller stores the
 // snapshots' head.
-func (t *Restorer) Start(o *fsop.RestoreOrder, r *fsop.CommandSnapshotsResult) {
+func (t *Restorer) Start(o *fsop.RestoreCommand, r *fsop.CommandSnapshotsResult) {
 	v := t.View()
 	l := v.State.Snapshots.Called(o.Snapshot)
 	switch _, running := load(v); {
@@ -168,7 +168,7 @@ func (t *Restorer) Continue() {
 		t.endRestore(&job, fsop.RestoreCancelled)
 		return
 	}
-	o := restoreOrder(t.View(), &job)
+	o := restoreCommand(t.View(), &job)
 	if j.elsewhere = o.To != ""; j.elsewhere {
 		o.Path = o.To
 	}
@@ -201,7 +201,7 @@ func (j *restoring) has(n inodes.Need) bool {
 func Describe(v inodes.View, _ *fsop.DescribeSnapshots) *fsop.DescribeSnapshotsResult {
 	job, running := load(v)
 	return &fsop.DescribeSnapshotsResult{
-		Directory: v.State.Snapshots.DirName(), Order: restoreOrder(v, &job), Progress: job.Progress,
+		Directory: v.State.Snapshots.DirName(), Command: restoreCommand(v, &job), Progress: job.Progress,
 		Waiting: running && !fits(v.State, job.Wants), Free: v.State.Available(),
 		TooLarge: running && !fits(v.State, inodes.Need{Live: job.Wants.Live, Inodes: job.Wants.Inodes}),
 	}

@@ -167,7 +167,7 @@ func (j *restoring) removeNext(dir *inodes.Inode) {
 		j.record(fsop.Removed, &n, dir.Ino, name)
 		j.NoteRemoval(&n, inodes.Place{Dir: dir.Ino, Slot: slot})
 		j.RemoveEntry(dir, slot, name)
-		n.Frozen = j.State.Rules >= fsop.RulesToday // it counts only if this is the last name
+		n.Frozen = j.State.FeatureLevel >= fsop.LevelToday // it counts only if this is the last name
 		j.Unlink(&n, dir.Ino, j.State.WallTime())
 		j.removed(dir, ino)
 		j.replaceAtOnce(dir, name, &old)
@@ -237,7 +237,7 @@ func (j *restoring) setBackDirectory(dir *inodes.Inode) bool {
 		return true
 	}
 	before := *dir
-	if j.job.At.Slot != 0 && j.State.Rules >= fsop.RulesToday { // a user may have changed the rest since
+	if j.job.At.Slot != 0 && j.State.FeatureLevel >= fsop.LevelToday { // a user may have changed the rest since
 		old.UID, old.GID, old.Mode, old.Lists = dir.UID, dir.GID, dir.Mode, dir.Lists
 		j.setBack(dir, &old, false)
 		return true
@@ -303,7 +303,7 @@ func (j *restoring) enter(n, old *inodes.Inode, ours bool) {
 			j.Keys.Put(linkedKey(old.Ino), layout.AppendNumbers(nil, new(linkedDone|n.Ino)))
 		}
 		j.job.File = filling{Live: n.Ino, Source: old.Ino, Counted: ours}
-		if n.Type == fsop.TypeSymlink || j.State.Rules >= fsop.RulesToday {
+		if n.Type == fsop.TypeSymlink || j.State.FeatureLevel >= fsop.LevelToday {
 			j.fill() // a link is invalid without its target, and no user should meet a small file empty
 		}
 	}

@@ -30,7 +30,7 @@ func laterArchive(t *testing.T, lines string, chain []byte) []byte {
 }
 
 func TestAnArchiveOfALaterReleaseIsNotDamaged(t *testing.T) {
-	for _, lines := range []string{"version = 4\nnovelty = 1\n", fmt.Sprintf("version = 3\nfeature_level = %d\n", fsop.RulesNewest+1)} {
+	for _, lines := range []string{"version = 4\nnovelty = 1\n", fmt.Sprintf("version = 3\nfeature_level = %d\n", fsop.LevelNewest+1)} {
 		for _, chain := range [][]byte{nil, []byte("a link\n")} {
 			if _, err := read(laterArchive(t, lines, chain)); !errors.Is(err, fsop.ErrTooOld) || errors.Is(err, ErrDamaged) {
 				t.Errorf("with %q and the chain %q: %v", lines, chain, err)

@@ -25,7 +25,7 @@ type Manifest struct {
 	Checkpoint  *Checkpoint // nil, unless unsigned changes follow a signed state
 	Chain       []byte      // the links between the cluster's epochs: opaque here, and an entry of its own
 
-	Level fsop.Rules // Write sets it to the state's, if that is above levelUnnamed
+	Level fsop.FeatureLevel // Write sets it to the state's, if that is above levelUnnamed
 
 	oldVersion int  // of an archive of version 1 or 2 that was read; else 0
 	chained    bool // the archive has the entry for Chain
@@ -44,7 +44,7 @@ const (
 	// levelUnnamed is the last feature level that the manifest does not name: its release refuses
 	// unknown fields. No checksum covers the level in the state, so it cannot tell a later release
 	// from a wrong bit.
-	levelUnnamed fsop.Rules = 5
+	levelUnnamed fsop.FeatureLevel = 5
 
 	manifestMax    = 64 << 10 // bytes; 13 signatures fit in a tenth of it
 	certificateMax = 64       // parts
@@ -52,13 +52,13 @@ const (
 
 // manifestFile is the manifest's format.
 type manifestFile struct {
-	Format  string     `toml:"format"`
-	Version int        `toml:"version" comment:"Format of this archive."`
-	Level   fsop.Rules `toml:"feature_level,omitempty" comment:"Only releases that know it can restore this archive."`
-	Taken   time.Time  `toml:"taken" comment:"When bfsd backup create ran, by its machine's clock."`
-	Lost    uint64     `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
-	Missing uint64     `toml:"missing_batch,omitempty" comment:"The disk lacked this batch, so all changes from it on are missing."`
-	Chained bool       `toml:"chain,omitempty" comment:"The archive has the entry chain."`
+	Format  string            `toml:"format"`
+	Version int               `toml:"version" comment:"Format of this archive."`
+	Level   fsop.FeatureLevel `toml:"feature_level,omitempty" comment:"Only releases that know it can restore this archive."`
+	Taken   time.Time         `toml:"taken" comment:"When bfsd backup create ran, by its machine's clock."`
+	Lost    uint64            `toml:"lost_bytes,omitempty" comment:"The disk had bad blocks. So many bytes are zeros instead."`
+	Missing uint64            `toml:"missing_batch,omitempty" comment:"The disk lacked this batch, so all changes from it on are missing."`
+	Chained bool              `toml:"chain,omitempty" comment:"The archive has the entry chain."`
 	stateFile
 	Checkpoint *stateFile `toml:"checkpoint,omitempty" comment:"Nobody signed the state above. The entry undo leads back to this one, which bfsd backup restore --drop-unsigned restores."`
 }
@@ -139,17 +139,17 @@ func (m *Manifest) encode() ([]byte, error) {
 // checkRelease fails with fsop.ErrTooOld if a manifest names a later format or feature level.
 func checkRelease(b []byte) error {
 	var f struct {
-		Format  string     `toml:"format"`
-		Version int        `toml:"version"`
-		Level   fsop.Rules `toml:"feature_level"`
+		Format  string            `toml:"format"`
+		Version int               `toml:"version"`
+		Level   fsop.FeatureLevel `toml:"feature_level"`
 	}
 	_ = toml.Unmarshal(b, &f) // decodeManifest reports other faults
 	switch {
 	case f.Format != format:
 	case f.Version > version:
 		return fmt.Errorf("it has version %d of the format, and this bfsd reads up to %d: %w", f.Version, version, fsop.ErrTooOld)
-	case f.Level > fsop.RulesNewest:
-		return &fsop.RulesError{Rules: f.Level}
+	case f.Level > fsop.LevelNewest:
+		return &fsop.LevelError{FeatureLevel: f.Level}
 	}
 	return nil
 }

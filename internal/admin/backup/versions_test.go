@@ -16,7 +16,7 @@ import (
 func version1(t *testing.T, s *fsstate.Snapshot) []byte {
 	var out bytes.Buffer
 	a, m := writer{out: bufio.NewWriter(&out), state: s, release: func(_, _ []byte) {}}, manifestOf(s)
-	m.oldVersion, m.Level = 1, s.Rules()
+	m.oldVersion, m.Level = 1, s.FeatureLevel()
 	manifest, err := m.encode()
 	taken := m.Taken.UnixNano()
 	a.meta(manifestPath, taken, manifest)
@@ -79,7 +79,7 @@ func TestTheManifestsOfEarlierReleasesOpen(t *testing.T) {
 func TestVersion3KeepsItsBytes(t *testing.T) {
 	const want = "eef8327016890f5acbd836c142a55fd40f8b4efe440729faf027ebb8f7931502"
 	b := everything(t)
-	b.fs.Raise(fsop.RulesXattrs + 1)
+	b.fs.Raise(fsop.LevelXattrs + 1)
 	b.do(&fsop.SetXattr{Object: b.root(), Name: "tag", Value: []byte("blue")})
 	b.set(b.at("/directory/large"), fsop.SetAttrs{ACL: aclFor(1)})
 	b.do(&fsop.Link{Object: b.at("/holes/at the very end"), Dir: b.root(), Name: "é, a sparse link"})

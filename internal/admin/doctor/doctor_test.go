@@ -60,7 +60,7 @@ func newPatient(t *testing.T) *patient {
 		p.statuses = append(p.statuses, observe.Status{ID: uint32(i), Committed: 1000, Executed: 1000, Active: true, Peers: 3, Version: "v1", ClockMs: 0})
 		addrs[i] = config.Addresses{Peer: l.Addr().String(), NFS: net.JoinHostPort(loopback.Host(), strconv.Itoa(free+i)), Status: page.Listener.Addr().String()}
 	}
-	cluster, ids, err := config.Generate(config.Options{Rules: uint32(fsop.RulesNewest), Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
+	cluster, ids, err := config.Generate(config.Options{FeatureLevel: uint32(fsop.LevelNewest), Replicas: addrs, Gateways: []string{"g"}, Durability: config.Disk, Limits: config.DefaultLimits()})
 	kit.Must(t, err)
 	for i := range p.statuses {
 		p.statuses[i].Cluster = cluster.ID.String()
@@ -177,7 +177,7 @@ func TestDoctorFindings(t *testing.T) {
 		{"other builds", func(p *patient) {
 			for i := range p.statuses {
 				p.statuses[i].Version = "v9"
-				p.statuses[i].Rules = atLevel(uint32(fsop.RulesNewest), uint32(fsop.RulesNewest))
+				p.statuses[i].FeatureLevel = atLevel(uint32(fsop.LevelNewest), uint32(fsop.LevelNewest))
 			}
 		}, Warning, "builds", "this program is another build"},
 		{"lag", func(p *patient) { p.statuses[1].Committed = 10 }, Warning, "replica 1", "990 batches behind"},

@@ -22,11 +22,11 @@ func TestComputableHandlesAreAnnouncedAndThenWrong(t *testing.T) {
 		"renewed":                       {0, 11, 11, 0, ""},
 		"by the word of one faulty one": {0, 11, 11, 1, ""},
 	} {
-		cluster := &config.Cluster{Rules: c.firstLevel, Replicas: make([]config.Replica, 4)}
+		cluster := &config.Cluster{FeatureLevel: c.firstLevel, Replicas: make([]config.Replica, 4)}
 		var report Report
 		for id := range 4 {
 			r := Replica{Up: true}
-			r.Rules = &observe.RulesStatus{InForce: c.inForce, Supported: c.supported}
+			r.FeatureLevel = &observe.LevelStatus{InForce: c.inForce, Supported: c.supported}
 			r.Files = &observe.FileUse{ComputableHandles: (id+2)%4 < c.reports}
 			report.Replicas = append(report.Replicas, r)
 		}

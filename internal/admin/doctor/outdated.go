@@ -79,7 +79,7 @@ func (s Report) IsPendingRescue(file *config.Cluster) bool {
 // IgnoresFiles reports whether only signed commands and rescues change the cluster's members.
 func (s Report) IgnoresFiles() bool {
 	hasOperator := func(r *Replica) bool { return r.Clients != nil && len(r.Clients.Operators) > 0 }
-	return fsop.Rules(s.Level()) >= fsop.RulesSignedMembers && s.Vouch(hasOperator)
+	return fsop.FeatureLevel(s.Level()) >= fsop.LevelSignedMembers && s.Vouch(hasOperator)
 }
 
 // Supersedes reports whether the replicas refuse a whole file, as one from before a rescue.

@@ -86,7 +86,7 @@ func TestAFileThatChangesNoMemberIsNamed(t *testing.T) {
 	report := Report{Replicas: make([]Replica, 4)}
 	for i := range 2 {
 		report.Replicas[i].Up, report.Replicas[i].Clients = true, now
-		report.Replicas[i].Rules = &observe.RulesStatus{InForce: uint32(fsop.RulesSignedMembers)}
+		report.Replicas[i].FeatureLevel = &observe.LevelStatus{InForce: uint32(fsop.LevelSignedMembers)}
 	}
 	admin := t.TempDir()
 	kit.Must(t, os.Mkdir(filepath.Join(admin, "operator-102"), 0o700))

@@ -65,9 +65,11 @@ func (s Report) Revoked(client uint32) bool {
 // Level returns the highest feature level that a correct replica has in force; 0 if too few answer.
 func (s Report) Level() (level uint32) {
 	for _, claim := range s.Replicas {
-		reached := func(r *Replica) bool { return r.Rules != nil && r.Rules.InForce >= claim.Rules.InForce }
-		if claim.Rules != nil && s.Vouch(reached) {
-			level = max(level, claim.Rules.InForce)
+		reached := func(r *Replica) bool {
+			return r.FeatureLevel != nil && r.FeatureLevel.InForce >= claim.FeatureLevel.InForce
+		}
+		if claim.FeatureLevel != nil && s.Vouch(reached) {
+			level = max(level, claim.FeatureLevel.InForce)
 		}
 	}
 	return level

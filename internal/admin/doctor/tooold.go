@@ -31,7 +31,7 @@ func tooOldAdvice(cluster *config.Cluster) string {
 // TooOld reports whether a correct replica runs an earlier release below the oldest feature level
 // that this one serves. Replicas of this release leave such a level by themselves.
 func (s Report) TooOld() bool {
-	return s.Level() < uint32(fsop.RulesOldest) && s.supportsLess(uint32(fsop.RulesNewest))
+	return s.Level() < uint32(fsop.LevelOldest) && s.supportsLess(uint32(fsop.LevelNewest))
 }
 
 // Unlinkable reports whether the replicas have no protocol version in common with this program.
@@ -41,10 +41,10 @@ func (s Report) Unlinkable() bool { return s.TooOld() && s.supportsLess(oldestLi
 // and neither does a replica that hangs.
 func (s Report) supportsLess(level uint32) bool {
 	return s.Vouch(func(r *Replica) bool {
-		if r.Rules == nil {
+		if r.FeatureLevel == nil {
 			return r.Up && !r.Stall.Hangs()
 		}
-		return r.Rules.Supported < level
+		return r.FeatureLevel.Supported < level
 	})
 }
 

@@ -11,26 +11,26 @@ import (
 )
 
 // reportOf has a running replica for each feature level.
-func reportOf(common observe.Status, levels ...*observe.RulesStatus) (report Report) {
+func reportOf(common observe.Status, levels ...*observe.LevelStatus) (report Report) {
 	for id, rules := range levels {
 		common.ID = uint32(id)
-		common.Rules = rules
+		common.FeatureLevel = rules
 		report.Replicas = append(report.Replicas, Replica{Up: true, Status: common})
 	}
 	report.Verdict = Judge(0, report.Replicas)
 	return report
 }
 
-func atLevel(inForce, supported uint32) *observe.RulesStatus {
-	return &observe.RulesStatus{InForce: inForce, Supported: supported}
+func atLevel(inForce, supported uint32) *observe.LevelStatus {
+	return &observe.LevelStatus{InForce: inForce, Supported: supported}
 }
 
 func TestAClusterThatIsTooOldIsRecognised(t *testing.T) {
-	all := func(rules *observe.RulesStatus) []*observe.RulesStatus {
-		return slices.Repeat([]*observe.RulesStatus{rules}, 4)
+	all := func(rules *observe.LevelStatus) []*observe.LevelStatus {
+		return slices.Repeat([]*observe.LevelStatus{rules}, 4)
 	}
 	for name, c := range map[string]struct {
-		levels             []*observe.RulesStatus
+		levels             []*observe.LevelStatus
 		tooOld, unlinkable bool
 	}{
 		"0.1":                        {all(nil), true, true},

@@ -40,8 +40,8 @@ const reservedPortsRelease = "0.12"
 func (s Report) Listeners(cluster *config.Cluster) map[string]Listener {
 	all := map[string]Listener{}
 	for i, r := range cluster.Replicas[:min(cluster.N(), len(s.Replicas))] {
-		rules := s.Replicas[i].Rules
-		earlier := s.Replicas[i].Up && (rules == nil || rules.Supported < uint32(fsop.RulesClosed))
+		rules := s.Replicas[i].FeatureLevel
+		earlier := s.Replicas[i].Up && (rules == nil || rules.Supported < uint32(fsop.LevelClosed))
 		host, _, _ := net.SplitHostPort(r.NFS)
 		all[cluster.FrontEndName(wire.ClientID(r.ID))] = Listener{exports.OnNetwork(r.NFS, r.Listen), earlier, hostAddresses(host, r.Listen)}
 	}
@@ -65,17 +65,17 @@ func (s Report) Listeners(cluster *config.Cluster) map[string]Listener {
 // Held reports whether only an operator's decision keeps the feature level from rising: all replicas
 // that answer, and at least f+1, wait for it.
 func (s Report) Held() bool {
-	waits := func(r *Replica) bool { return r.Rules != nil && r.Rules.Held }
+	waits := func(r *Replica) bool { return r.FeatureLevel != nil && r.FeatureLevel.Held }
 	others := s.where(func(r *Replica) bool {
-		return r.Up && !waits(r) && (r.Rules == nil || r.Rules.Supported < uint32(fsop.RulesClosed))
+		return r.Up && !waits(r) && (r.FeatureLevel == nil || r.FeatureLevel.Supported < uint32(fsop.LevelClosed))
 	})
 	return s.Vouch(waits) && len(others) == 0
 }
 
 // Rises reports whether some replica will reach a feature level by itself: all run, and support it.
 func (s Report) Rises(level uint32) bool {
-	stuck := s.where(func(r *Replica) bool { return !r.Up || r.Rules == nil || r.Rules.Supported < level })
-	return len(stuck) == 0 && len(s.where(func(r *Replica) bool { return r.Rules.InForce < level })) > 0
+	stuck := s.where(func(r *Replica) bool { return !r.Up || r.FeatureLevel == nil || r.FeatureLevel.Supported < level })
+	return len(stuck) == 0 && len(s.where(func(r *Replica) bool { return r.FeatureLevel.InForce < level })) > 0
 }
 
 // HeldText says why a Held cluster keeps its level.
@@ -123,7 +123,7 @@ func (x *examination) upgrade(report Report) {
 		}
 	}
 	level := report.Level()
-	if x.Lockouts != nil && report.Verdict.Serves() && !report.Unlinkable() && level < uint32(fsop.RulesClosed) {
+	if x.Lockouts != nil && report.Verdict.Serves() && !report.Unlinkable() && level < uint32(fsop.LevelClosed) {
 		x.findings = append(x.findings, x.Lockouts(report)...)
 	}
 }

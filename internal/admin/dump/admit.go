@@ -15,7 +15,7 @@ import (
 
 // admitOnly limits the exports of a restored state to the hosts that the command names, and to each
 // front end's own. The backup cannot know who has been revoked since. level is the backup's.
-func admitOnly(plan clusterdir.Plan, machines []string, level fsop.Rules, old, cluster *config.Cluster, state *fsstate.FS) (notes []string, err error) {
+func admitOnly(plan clusterdir.Plan, machines []string, level fsop.FeatureLevel, old, cluster *config.Cluster, state *fsstate.FS) (notes []string, err error) {
 	networks, err := exports.Networks(plan.NFSClients)
 	if err != nil {
 		return nil, fmt.Errorf("--nfs-clients: %w", err)
@@ -27,7 +27,7 @@ func admitOnly(plan clusterdir.Plan, machines []string, level fsop.Rules, old, c
 			return nil, exit.With(exit.Usage, fmt.Errorf("--machines: the backup authorizes no client host %q, only these: %s", name, strings.Join(certified, ", ")))
 		}
 	}
-	if level < fsop.RulesClosed && exports.Undecided(policy) {
+	if level < fsop.LevelClosed && exports.Undecided(policy) {
 		policy, err = exports.Decide(policy, exports.Decision{FrontEnds: frontEndsOf(cluster)})
 		notes = append(notes, "entries of an earlier release now serve fewer front ends, as after bfsd export-policy upgrade: check bfsd export-policy show")
 	}

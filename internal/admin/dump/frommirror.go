@@ -19,7 +19,7 @@ import (
 )
 
 // openMirror is Open for the directory of a mirror. Its pages stay where they are.
-func (c Import) openMirror() (Source, error) {
+func (c Restore) openMirror() (Source, error) {
 	r, err := mirror.OpenReader(c.Archive)
 	if err != nil {
 		return Source{}, c.explain(err)
@@ -75,7 +75,7 @@ func emptyBackup(in Source) *backup.Backup {
 }
 
 // salvageMirror reads what is left of a mirror's state. The manifest is that of the whole one.
-func (c Export) salvageMirror(ctx context.Context, in Source) (*backup.Backup, *losses, error) {
+func (c Create) salvageMirror(ctx context.Context, in Source) (*backup.Backup, *losses, error) {
 	set, finish := c.Progress("salvaging")
 	defer finish()
 	b, lost := emptyBackup(in), &losses{warning: "no signature proves the other files"}
@@ -99,7 +99,7 @@ func (c Export) salvageMirror(ctx context.Context, in Source) (*backup.Backup, *
 }
 
 // readMirror is Read for a mirror.
-func (c Import) readMirror(ctx context.Context, in Source, progress Progress) (*backup.Backup, error) {
+func (c Restore) readMirror(ctx context.Context, in Source, progress Progress) (*backup.Backup, error) {
 	b, err := loadMirror(ctx, in, progress)
 	if err != nil {
 		return nil, c.explain(err)
@@ -113,8 +113,8 @@ func (c Import) readMirror(ctx context.Context, in Source, progress Progress) (*
 }
 
 // fromMirror writes the archive of a mirror's state.
-func (c Export) fromMirror(ctx context.Context) (*Exported, error) {
-	source := Import{Archive: c.Mirror, Trust: c.Trust, Check: c.Output == "-", Dir: filepath.Dir(c.Output), Tell: c.Tell}
+func (c Create) fromMirror(ctx context.Context) (*Exported, error) {
+	source := Restore{Archive: c.Mirror, Trust: c.Trust, Check: c.Output == "-", Dir: filepath.Dir(c.Output), Tell: c.Tell}
 	in, err := source.openMirror()
 	if err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (h history) in(number uint64) (*config.Cluster, error) {
 	if start := h.link(number); start != nil {
 		c.Epoch = start.Begins()
 	}
-	for i, key := range end.Order.From {
+	for i, key := range end.Change.From {
 		c.Replicas = append(c.Replicas, config.Replica{ID: wire.ReplicaID(i), Key: key})
 	}
 	return &c, nil
@@ -103,26 +103,26 @@ func (h history) until(number uint64) (history, error) {
 		}
 		file = then
 	}
-	links := slices.DeleteFunc(slices.Clone(h.Links()), func(l *epoch.Link) bool { return l.Order.Epoch > number })
+	links := slices.DeleteFunc(slices.Clone(h.Links()), func(l *epoch.Link) bool { return l.Change.Epoch > number })
 	return history{epoch.Begin(file), file}.with(links, (*epoch.Chain).Restore)
 }
 
 // had reports whether some epoch had a replica.
 func (h history) had(id uint32) bool {
 	return int64(id) < int64(h.Cluster().N()) ||
-		slices.ContainsFunc(h.Links(), func(l *epoch.Link) bool { return int64(id) < int64(len(l.Order.From)) })
+		slices.ContainsFunc(h.Links(), func(l *epoch.Link) bool { return int64(id) < int64(len(l.Change.From)) })
 }
 
 // with adds those of the ascending links that adjoin the chain. add is Chain.Extend or
 // Chain.Restore.
 func (h history) with(links []*epoch.Link, add func(*epoch.Chain, *epoch.Link) (*epoch.Chain, error)) (_ history, err error) {
 	for _, l := range slices.Backward(links) {
-		if err == nil && l.Order.Epoch == h.Missing() {
+		if err == nil && l.Change.Epoch == h.Missing() {
 			h.Chain, err = add(h.Chain, l)
 		}
 	}
 	for _, l := range links {
-		if err == nil && l.Order.Epoch == h.Epoch()+1 {
+		if err == nil && l.Change.Epoch == h.Epoch()+1 {
 			h.Chain, err = add(h.Chain, l)
 		}
 	}

@@ -40,7 +40,7 @@ type Update struct {
 func StateName(s *mirror.State) string { return hex.EncodeToString(s.Root.Digest[:8]) }
 
 // UpdateMirror brings the directory c.Mirror to the cluster's present state.
-func (c Export) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
+func (c Create) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
 	file, text, err := c.clusterFile()
 	if err != nil {
 		return nil, err
@@ -60,7 +60,7 @@ func (c Export) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
 	return done, nil
 }
 
-func (c Export) update(ctx context.Context, m *mirror.Mirror, file *config.Cluster, text []byte, u Update) (*Mirrored, error) {
+func (c Create) update(ctx context.Context, m *mirror.Mirror, file *config.Cluster, text []byte, u Update) (*Mirrored, error) {
 	epochs, err := c.epochsSince(m.State(), file)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func admit(m *mirror.Mirror, discard string) error {
 	return nil
 }
 
-func (c Export) scrub(ctx context.Context, m *mirror.Mirror, all bool) error {
+func (c Create) scrub(ctx context.Context, m *mirror.Mirror, all bool) error {
 	progress, finish := c.Progress("checking")
 	_, err := m.Scrub(ctx, all, progress)
 	finish()
@@ -136,7 +136,7 @@ func (c Export) scrub(ctx context.Context, m *mirror.Mirror, all bool) error {
 
 // epochsSince returns the chain with the links of a mirror's state, which may be nil. The replicas
 // in the file may all be gone, and a service cannot store links beside it.
-func (c Export) epochsSince(s *mirror.State, file *config.Cluster) (*follow.Keeper, error) {
+func (c Create) epochsSince(s *mirror.State, file *config.Cluster) (*follow.Keeper, error) {
 	epochs, err := clusterdir.OpenChain(file, c.Config)
 	if err != nil || s == nil {
 		return epochs, err
@@ -153,7 +153,7 @@ func (c Export) epochsSince(s *mirror.State, file *config.Cluster) (*follow.Keep
 		return nil, err
 	}
 	for _, link := range known.Links() {
-		if err == nil && link.Order.Epoch > epochs.Chain().Epoch() {
+		if err == nil && link.Change.Epoch > epochs.Chain().Epoch() {
 			err = epochs.Adopt(link)
 		}
 	}

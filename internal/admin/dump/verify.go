@@ -23,7 +23,7 @@ import (
 // Verify checks the signatures of the state, and says in words who vouches for it. It returns the
 // old cluster's configuration, preferably the trusted copy: the one in the archive is not signed,
 // and its names decide which front end gets which exports if the state has none.
-func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
+func (c Restore) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 	m := &b.Manifest
 	own, err := decodeHistory(b.ClusterFile, m.Chain)
 	if errors.Is(err, fsop.ErrTooOld) {
@@ -49,12 +49,12 @@ func (c Import) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 	return trusted, by, nil
 }
 
-func (c Import) damaged(err error) error {
+func (c Restore) damaged(err error) error {
 	return exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
 }
 
 // unproven is for a backup that is whole, and may be genuine.
-func (c Import) unproven(why string) error {
+func (c Restore) unproven(why string) error {
 	return fmt.Errorf("%s is whole, but %s cannot prove who made it: %s give --trust a cluster.toml from the time of the backup. "+
 		"With --no-trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
 }
@@ -72,7 +72,7 @@ func Loss(m *backup.Manifest) string {
 }
 
 // CheckComplete fails if an archive has a Loss.
-func (c Import) CheckComplete(m *backup.Manifest) error {
+func (c Restore) CheckComplete(m *backup.Manifest) error {
 	loss := Loss(m)
 	if loss == "" {
 		return nil
@@ -81,7 +81,7 @@ func (c Import) CheckComplete(m *backup.Manifest) error {
 }
 
 // unsigned says why an archive without signatures is refused, and which flag accepts it.
-func (c Import) unsigned(m *backup.Manifest) error {
+func (c Restore) unsigned(m *backup.Manifest) error {
 	if err := c.CheckComplete(m); err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (c Import) unsigned(m *backup.Manifest) error {
 		"if you trust where it comes from, use --no-trust", c.Archive)
 }
 
-func (c Import) trustedFile() (*config.Cluster, error) {
+func (c Restore) trustedFile() (*config.Cluster, error) {
 	if _, err := os.Stat(c.Trust); err != nil {
 		return nil, fmt.Errorf("looking for the old cluster's cluster.toml (--trust): %w", err)
 	}
@@ -102,7 +102,7 @@ func (c Import) trustedFile() (*config.Cluster, error) {
 
 // trustedHistory returns the trusted file with its stored chain, and with the archive's links that
 // these prove. It stores none of the archive's, and asks no replica.
-func (c Import) trustedHistory(own history) (history, error) {
+func (c Restore) trustedHistory(own history) (history, error) {
 	file, err := c.trustedFile()
 	if err != nil {
 		return history{}, err
@@ -125,7 +125,7 @@ func (c Import) trustedHistory(own history) (history, error) {
 }
 
 // signers checks the certificate of a backup, and says in words who vouches for it.
-func (c Import) signers(own, known history, m *backup.Manifest) (string, error) {
+func (c Restore) signers(own, known history, m *backup.Manifest) (string, error) {
 	at, certificate := wire.CheckpointRef{Seq: wire.Seq(m.Sequence), Root: m.Root}, m.Certificate
 	proven, err := known.signers(at, certificate)
 	switch {
@@ -147,7 +147,7 @@ func (c Import) signers(own, known history, m *backup.Manifest) (string, error) 
 }
 
 // disbelieve says why the signatures count by the archive's own history, but not by the trusted one.
-func (c Import) disbelieve(own, known history, at wire.CheckpointRef, claimed Signers) error {
+func (c Restore) disbelieve(own, known history, at wire.CheckpointRef, claimed Signers) error {
 	trusted, err := known.at(at.Seq)
 	if err == nil && trusted.Epoch.Sequence > 0 && trusted.Epoch.Number > claimed.Epoch {
 		return c.damaged(fmt.Errorf("it is forged: the keys of epoch %d have signed its checkpoint %d, but by %s that epoch was over at checkpoint %d",

@@ -34,7 +34,7 @@ func progressOf(next group, answers []doctor.Replica) progress {
 
 // catchUp returns when the newcomers have a recent state, or can get no closer. The first round,
 // which has fetched the whole state, is over.
-func (r *run) catchUp(plan *epoch.Order) (*epoch.Ledger, error) {
+func (r *run) catchUp(plan *epoch.Change) (*epoch.Ledger, error) {
 	t := &r.throttle
 	t.nextRound(time.Now())
 	for {

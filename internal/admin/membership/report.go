@@ -12,23 +12,23 @@ import (
 )
 
 // report says, after a step, which replicas are no longer needed and which old keys may survive.
-func (r *run) report(order *epoch.Order) {
+func (r *run) report(change *epoch.Change) {
 	now, before := r.now(), r.previous()
-	r.sayf("Epoch %d works, and has a checkpoint of its own.", order.Epoch)
+	r.sayf("Epoch %d works, and has a checkpoint of its own.", change.Epoch)
 	if before == nil {
 		return
 	}
 	former, present := r.ask(before.in(now)).Replicas, r.ask(now).Replicas
 	for id, old := range before {
 		switch {
-		case id >= len(order.Replicas) || order.Replicas[id].New:
+		case id >= len(change.Replicas) || change.Replicas[id].New:
 			r.release(id, old.Peer, slices.Concat(r.Steps[r.Done:]...)) // a later step may need its machine
 			r.warnOfKey(id, old.Peer, &former[id], former[id].Retired())
-		case order.Replicas[id].Key == order.From[id]:
+		case change.Replicas[id].Key == change.From[id]:
 			r.sayf("Replica %d keeps its key, because it took no part. When it works again, run bfsd member rotate-keys.", id)
 			continue
 		default:
-			r.warnOfKey(id, order.Replicas[id].Peer, &present[id], present[id].EpochNumber() == order.Epoch)
+			r.warnOfKey(id, change.Replicas[id].Peer, &present[id], present[id].EpochNumber() == change.Epoch)
 		}
 		for _, path := range clusterdir.KeyCopies(r.dir, wire.ReplicaID(id), r.Homes[id]) { // a later step needs its join key
 			r.sayf("An old key of replica %d is not erased: delete %s.", id, terminal.Quote(path))

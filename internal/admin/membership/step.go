@@ -17,14 +17,14 @@ var errPrepared = errors.New("the change is prepared")
 func (r *run) step() error {
 	defer r.unthrottle()
 	next := r.Steps[r.Done]
-	order, err := r.order(next)
+	change, err := r.order(next)
 	if err != nil {
 		return err
 	}
-	if order.Epoch != r.target() || !next.like(order.Replicas) {
-		return fmt.Errorf("another change has led to epoch %d meanwhile, so this one must be cancelled", order.Epoch)
+	if change.Epoch != r.target() || !next.like(change.Replicas) {
+		return fmt.Errorf("another change has led to epoch %d meanwhile, so this one must be cancelled", change.Epoch)
 	}
-	r.sayf("Epoch %d is committed.", order.Epoch)
+	r.sayf("Epoch %d is committed.", change.Epoch)
 	if err := r.awaitGroup(next); err != nil {
 		return err
 	}
@@ -34,20 +34,20 @@ func (r *run) step() error {
 	if err := r.regroupExports(next); err != nil {
 		return err
 	}
-	r.report(order)
+	r.report(change)
 	r.Done++
 	return r.save(r.dir)
 }
 
 // order returns the last order, once that is for the step's epoch or a later one.
-func (r *run) order(next group) (*epoch.Order, error) {
+func (r *run) order(next group) (*epoch.Change, error) {
 	for {
 		ledger, err := r.operator.Ledger()
 		if err != nil {
 			return nil, err
 		}
 		if last := ledger.Ending(r.target() - 1); last != nil {
-			return &last.Order, nil
+			return &last.Change, nil
 		}
 		if err := r.tryOrder(ledger, next); err != nil && !errors.Is(err, epoch.ErrOutdated) {
 			return nil, err
@@ -87,18 +87,18 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	} else if fresh.Digest() != plan.Digest() { // the order must not name an operator who was removed meanwhile
 		return epoch.ErrOutdated
 	}
-	order, err := ledger.Next()
+	change, err := ledger.Next()
 	if err != nil {
 		return err
 	}
 	if err := r.closeExports(next); err != nil {
 		return err
 	}
-	return r.operator.Order(order)
+	return r.operator.Order(change)
 }
 
 // draft returns the plan for a step.
-func (r *run) draft(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
+func (r *run) draft(ledger *epoch.Ledger, next group) (*epoch.Change, error) {
 	plan, err := r.operator.Draft(ledger)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (r *run) draft(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
 }
 
 // propose stores the step's plan, unless the replicas have it: a new one would drop their offers.
-func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
+func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Change, error) {
 	plan, err := r.draft(ledger, next)
 	if err != nil {
 		return nil, err
@@ -139,7 +139,7 @@ func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Order, error) {
 }
 
 // awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint.
-func (r *run) awaitOffers(plan *epoch.Order, checkpoint uint64) (ledger *epoch.Ledger, err error) {
+func (r *run) awaitOffers(plan *epoch.Change, checkpoint uint64) (ledger *epoch.Ledger, err error) {
 	now, next := r.now(), group(plan.Replicas)
 	err = r.await(func() (l lacks, err error) {
 		if ledger, err = r.operator.Ledger(); err != nil {

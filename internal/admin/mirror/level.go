@@ -22,7 +22,7 @@ func (m *Mirror) CheckLevel() (err error) {
 // than this program knows. It leaves all other faults to those who load the state.
 func CheckSuperblock(value []byte) error {
 	err := fsstate.New(fsstate.Config{}).Load(func(yield func(key, value []byte) bool) { yield(tree.Key{}.Append(nil), value) })
-	if later, ok := errors.AsType[*fsop.RulesError](err); ok {
+	if later, ok := errors.AsType[*fsop.LevelError](err); ok {
 		return later
 	}
 	return nil

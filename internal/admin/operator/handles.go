@@ -21,8 +21,8 @@ func (o *Operator) HasComputableHandles() (bool, error) {
 func (o *Operator) RenewHandles() error {
 	key := make([]byte, len(fsop.Seed{}))
 	rand.Read(key)
-	order := fsop.AppendValue(nil, &fsop.RenewalOrder{Key: key})
-	r, err := invoke[*fsop.RenewHandlesResult](o, &fsop.RenewHandles{Order: order, Signature: o.sign(fsop.RenewalOrderDomain, order)})
+	command := fsop.AppendValue(nil, &fsop.RenewalCommand{Key: key})
+	r, err := invoke[*fsop.RenewHandlesResult](o, &fsop.RenewHandles{Command: command, Signature: o.sign(fsop.RenewalCommandDomain, command)})
 	if err != nil {
 		return err
 	}

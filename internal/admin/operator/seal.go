@@ -18,7 +18,7 @@ func (o *Operator) NewPassphrase(c *config.Client, named []byte, clearText bool)
 	if named != nil || clearText {
 		return named, nil
 	}
-	unsealed := clusterdir.KeepSealed("--encrypt", o.oldKeys(c)...)
+	unsealed := clusterdir.KeepEncrypted("--encrypt", o.oldKeys(c)...)
 	if unsealed == nil || o.options.PassphraseFile == "" {
 		return nil, unsealed
 	}

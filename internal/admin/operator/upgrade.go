@@ -25,7 +25,7 @@ type Upgrade struct {
 	// Serving are the replicas that other hosts than their own may mount today.
 	Serving []string
 
-	order   fsop.PolicyOrder
+	command fsop.PolicyCommand
 	seen    *sightings // nil: nobody had to be looked for
 	interim string     // a network that is admitted only until the feature level has risen
 }
@@ -57,7 +57,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 		return nil, err
 	}
 	before, listeners := policy.Exports, report.Listeners(o.Cluster)
-	u := &Upgrade{Needed: report.Level() < uint32(fsop.RulesClosed) && exports.Undecided(before)}
+	u := &Upgrade{Needed: report.Level() < uint32(fsop.LevelClosed) && exports.Undecided(before)}
 	for id, name := range exports.ReplicaNames(o.Cluster.N()) {
 		if listeners[name].OnNetwork && exports.ServesOthers(before, fsop.FrontEnd(id)) {
 			u.Serving = append(u.Serving, name)
@@ -75,7 +75,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 	if err != nil {
 		return nil, err
 	}
-	u.order = fsop.PolicyOrder{Replaces: policy.Version, Exports: after}
+	u.command = fsop.PolicyCommand{Replaces: policy.Version, Exports: after}
 	change := exports.Compare(before, after)
 	for _, id := range decision.FrontEnds {
 		name := o.Cluster.FrontEndName(wire.ClientID(id))
@@ -100,7 +100,7 @@ func (o *Operator) PlanUpgrade(report doctor.Report, keep map[string][]string) (
 }
 
 // keptHosts converts the names of PlanUpgrade for exports.Decision. An own host is kept at its addresses,
-// too, because levels below fsop.RulesClosed know it only by those.
+// too, because levels below fsop.LevelClosed know it only by those.
 func (o *Operator) keptHosts(policy []fsop.Export, listeners map[string]doctor.Listener, keep map[string][]string) (map[fsop.FrontEnd][]string, error) {
 	kept := map[fsop.FrontEnd][]string{}
 	for _, name := range slices.Sorted(maps.Keys(keep)) {
@@ -147,14 +147,14 @@ func note(seen map[fsop.FrontEnd][]netip.Addr, via fsop.FrontEnd, machine string
 
 func (o *Operator) recentHosts() (*sightings, error) {
 	seen := &sightings{hosts: map[fsop.FrontEnd][]netip.Addr{}, roots: map[fsop.FrontEnd][]netip.Addr{}}
-	head, err := invoke[*fsop.GetHistoryResult](o, &fsop.GetHistory{})
+	head, err := invoke[*fsop.GetAuditLogResult](o, &fsop.GetAuditLog{})
 	if err != nil {
 		return nil, err
 	}
 	if head.Status != fsop.OK { // this key may read neither the audit log nor the list of locks
 		return seen, nil
 	}
-	seen.audited = head.History.Settings.On
+	seen.audited = head.AuditLog.Settings.On
 	since := fsop.Time(time.Now().AddDate(0, 0, -recentDays).UnixNano())
 	_, err = audit.Search(o.Ask, audit.Query{Since: since, NoPaths: true, Wants: func(*audit.Entry) bool { return true }}, func(e *audit.Entry) error {
 		note(seen.hosts, fsop.FrontEnd(e.Source.ID), e.Machine)
@@ -193,6 +193,6 @@ func hostNames(policy []fsop.Export, hosts []netip.Addr) (names []string) {
 
 // Upgrade signs a decision that is Needed, and returns the new policy with its version.
 func (o *Operator) Upgrade(u *Upgrade) (*config.ExportPolicy, error) {
-	version, err := o.order("the new policy", &u.order)
-	return exports.Policy(o.Cluster, &fsop.Policy{Version: version, Exports: u.order.Exports}), err
+	version, err := o.order("the new policy", &u.command)
+	return exports.Policy(o.Cluster, &fsop.Policy{Version: version, Exports: u.command.Exports}), err
 }

@@ -41,15 +41,15 @@ func (o *Operator) PlanSharedUpgrade(report doctor.Report, own netip.Addr, netwo
 	if !named && !slices.Contains(networks, interim) {
 		u.interim = interim
 	}
-	kept := u.order.Exports
-	u.order.Exports = exports.Resquash(kept, ids, networks, squash)
+	kept := u.command.Exports
+	u.command.Exports = exports.Resquash(kept, ids, networks, squash)
 	for _, id := range ids {
 		roots := []netip.Addr{own}
 		if squash == "" && u.seen != nil {
 			roots = append(roots, u.seen.roots[id]...)
 		}
 		for _, host := range roots {
-			u.order.Exports = exports.Restore(u.order.Exports, kept, id, host)
+			u.command.Exports = exports.Restore(u.command.Exports, kept, id, host)
 		}
 	}
 	return u, nil

@@ -83,7 +83,9 @@ func connected(report doctor.Report, m *member) bool {
 // waits for. No single replica's word rules that out.
 func (d *deployment) mayRaiseLevel(m *member) bool {
 	report := d.report
-	awaited := report.Vouch(func(r *doctor.Replica) bool { return r.Rules != nil && slices.Contains(r.Rules.Awaited, m.id) })
+	awaited := report.Vouch(func(r *doctor.Replica) bool {
+		return r.FeatureLevel != nil && slices.Contains(r.FeatureLevel.Awaited, m.id)
+	})
 	upgraded := m.changesProgram() && (m.runs() || m.host.has("store"))
 	if !upgraded && (m.runs() || !awaited) {
 		return false
@@ -93,9 +95,9 @@ func (d *deployment) mayRaiseLevel(m *member) bool {
 			return false
 		}
 		r := &report.Replicas[id]
-		return r.Up && (r.Rules == nil || r.Rules.Supported <= r.Rules.InForce)
+		return r.Up && (r.FeatureLevel == nil || r.FeatureLevel.Supported <= r.FeatureLevel.InForce)
 	}
 	return !report.Vouch(func(r *doctor.Replica) bool {
-		return holdsBack(r.ID) || (r.Rules != nil && slices.ContainsFunc(r.Rules.Awaited, holdsBack))
+		return holdsBack(r.ID) || (r.FeatureLevel != nil && slices.ContainsFunc(r.FeatureLevel.Awaited, holdsBack))
 	})
 }

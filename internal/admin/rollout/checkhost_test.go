@@ -68,7 +68,7 @@ func TestANewGatewayDoesNotChangeAReplicasPermanentSettings(t *testing.T) {
 	m := &member{name: "desk", role: roleGateway}
 	d := besideAReplica(m)
 	d.ReplaceConfig = true
-	d.file.Rules++
+	d.file.FeatureLevel++
 	d.checkFiles()
 	if d.problems == nil {
 		t.Error("the replica would not start again")

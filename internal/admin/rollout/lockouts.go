@@ -53,7 +53,7 @@ func (d *deployment) lockouts() (found []doctor.Finding) {
 	if len(upgraded) == 0 || d.Lockouts == nil {
 		return nil
 	}
-	if d.canReadPolicy() && d.report.Level() < uint32(fsop.RulesClosed) {
+	if d.canReadPolicy() && d.report.Level() < uint32(fsop.LevelClosed) {
 		found = d.Lockouts(d.report)
 	}
 	listeners := d.report.Listeners(d.file)
@@ -91,7 +91,7 @@ func (d *deployment) isOpenReplica(m *member, l doctor.Listener) bool {
 		return inUse
 	}
 	said := &d.report.Replicas[m.id]
-	openByDefault := said.Rules == nil && l.OnNetwork // release 0.1, which does not tell
+	openByDefault := said.FeatureLevel == nil && l.OnNetwork // release 0.1, which does not tell
 	return inUse || said.OpenNFS || openByDefault
 }
 
@@ -108,9 +108,9 @@ func (m *member) possibleLockout() doctor.Finding {
 }
 
 // getsClosedDefaults reports whether a running front end restarts with another program, which may
-// be the first with fsop.RulesClosed. The release of a program for another processor is unknown.
+// be the first with fsop.LevelClosed. The release of a program for another processor is unknown.
 func (m *member) getsClosedDefaults() bool {
-	earlier := m.release.before(firstWithLevel[uint32(fsop.RulesClosed)])
+	earlier := m.release.before(firstWithLevel[uint32(fsop.LevelClosed)])
 	return m.role != roleMirror && m.runs() && m.awaits(install) && m.changesProgram() && !earlier
 }
 

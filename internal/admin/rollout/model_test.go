@@ -360,10 +360,10 @@ func (w *model) survey() doctor.Report {
 		r.Status = common
 		r.Peers = w.count(h.process.agreesWith) - 1
 		r.Fetching = h.fetching
-		r.Rules = &observe.RulesStatus{InForce: w.level, Supported: h.process.supported()}
+		r.FeatureLevel = &observe.LevelStatus{InForce: w.level, Supported: h.process.supported()}
 		if h.fault == forgesFile || h.fault == forgesEpoch {
 			r.Clients = &observe.ClientStatus{Configured: w.clients.Added, Added: []uint32{150}, Removed: []uint32{102}, Highest: 150}
-			r.Rules.InForce = 11
+			r.FeatureLevel.InForce = 11
 		}
 	}
 	return doctor.Report{Replicas: answers, Verdict: doctor.Judge(0, answers)}

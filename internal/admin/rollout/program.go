@@ -93,7 +93,7 @@ func (r release) String() string { return fmt.Sprintf("%d.%d", r[0], r[1]) }
 var firstWithLevel = map[uint32]release{10: {0, 11}, 11: {0, 12}}
 
 var (
-	oldestDeployed       = firstWithLevel[uint32(fsop.RulesOldest)] // also the oldest that this release serves beside
+	oldestDeployed       = firstWithLevel[uint32(fsop.LevelOldest)] // also the oldest that this release serves beside
 	oldestLinked         = release{0, 10}
 	firstWithoutOldLinks = release{0, 12} // to releases before oldestLinked
 )

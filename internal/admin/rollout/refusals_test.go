@@ -206,7 +206,7 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 func signedMembers(edit func(*config.Cluster)) func(*model) {
 	return func(w *model) {
 		w.upgrade()
-		w.level = uint32(fsop.RulesSignedMembers)
+		w.level = uint32(fsop.LevelSignedMembers)
 		w.edit(edit)
 	}
 }

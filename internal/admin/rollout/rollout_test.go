@@ -15,7 +15,7 @@ import (
 )
 
 func TestEachFeatureLevelHasItsRelease(t *testing.T) {
-	for level := uint32(fsop.RulesOldest); level <= uint32(fsop.RulesNewest); level++ {
+	for level := uint32(fsop.LevelOldest); level <= uint32(fsop.LevelNewest); level++ {
 		if slices.Compare(firstWithLevel[level-1], firstWithLevel[level]) >= 0 {
 			t.Errorf("firstWithLevel has no later release for level %d", level)
 		}
@@ -23,9 +23,9 @@ func TestEachFeatureLevelHasItsRelease(t *testing.T) {
 }
 
 func TestTheQuestionComesBeforeTheLevelCanRise(t *testing.T) {
-	old := doctor.Replica{Up: true, Status: observe.Status{Rules: &observe.RulesStatus{InForce: 6, Supported: 6}}}
+	old := doctor.Replica{Up: true, Status: observe.Status{FeatureLevel: &observe.LevelStatus{InForce: 6, Supported: 6}}}
 	awaits := func(ids ...uint32) doctor.Replica {
-		return doctor.Replica{Up: true, Status: observe.Status{Rules: &observe.RulesStatus{InForce: 6, Supported: 7, Awaited: ids}}}
+		return doctor.Replica{Up: true, Status: observe.Status{FeatureLevel: &observe.LevelStatus{InForce: 6, Supported: 7, Awaited: ids}}}
 	}
 	for name, c := range map[string]struct {
 		others []doctor.Replica // replica 3 is next

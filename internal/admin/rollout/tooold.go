@@ -26,7 +26,7 @@ func (d *deployment) isTooOld() bool {
 	hasOldStore := func(m *member) bool {
 		return d.hasOurCluster(m) && m.host.has("store") && m.installed().before(oldestDeployed)
 	}
-	belowFloor := d.report.Level() < uint32(fsop.RulesOldest)
+	belowFloor := d.report.Level() < uint32(fsop.LevelOldest)
 	return d.report.TooOld() || (belowFloor && len(those(d.voters(), hasOldStore)) > d.file.F())
 }
 

@@ -102,7 +102,7 @@ func TestOneReplicaCannotForceAStop(t *testing.T) {
 	withCluster(t, func(w *model) {
 		w.upgrade()
 		w.says("replica-0", "version", "bfsd 0.9")
-		w.prepare = func(d *deployment) { d.report.Replicas[0].Rules = nil }
+		w.prepare = func(d *deployment) { d.report.Replicas[0].FeatureLevel = nil }
 		kit.Must(w.t, w.deploy(Options{Yes: true}))
 	})
 	withCluster(t, func(w *model) { // too few answer to tell the level
@@ -186,7 +186,7 @@ func TestReplicasThatDoNotTellCountAsOpen(t *testing.T) {
 		u.DryRun = true
 		u.prepare = func(d *deployment) { // as in 0.1
 			for i := range d.report.Replicas {
-				d.report.Replicas[i].Rules = nil
+				d.report.Replicas[i].FeatureLevel = nil
 			}
 		}
 		kit.Must(u.t, u.start())

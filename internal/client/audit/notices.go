@@ -20,16 +20,16 @@ const (
 type Notice struct {
 	Kind    NoticeKind
 	Until   fsop.Time
-	Source  fsop.HistorySource
+	Source  fsop.AuditLogSource
 	Command string
 }
 
 // losses returns what has happened to the records after a cursor between two heads. before is nil
 // at the first poll.
-func losses(at Cursor, before, now *fsop.GetHistoryResult) (notices []Notice) {
-	h := &now.History
+func losses(at Cursor, before, now *fsop.GetAuditLogResult) (notices []Notice) {
+	h := &now.AuditLog
 	if before == nil {
-		before = new(fsop.GetHistoryResult)
+		before = new(fsop.GetAuditLogResult)
 	}
 	done := at.time
 	if at.part > 0 { // the rest of that operation's records has the same time
@@ -38,7 +38,7 @@ func losses(at Cursor, before, now *fsop.GetHistoryResult) (notices []Notice) {
 	if h.Settings.On && h.Began != at.began {
 		notices = append(notices, Notice{Kind: Gap, Until: h.Began})
 	}
-	if h.Expired != before.History.Expired && h.Expired > done {
+	if h.Expired != before.AuditLog.Expired && h.Expired > done {
 		notices = append(notices, Notice{Kind: Expired, Until: h.Expired})
 	}
 	for _, s := range now.Sources {

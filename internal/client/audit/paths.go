@@ -108,24 +108,24 @@ func (h *reader) path(ino uint64, l link, moment, levels int) string {
 // movedBefore returns the gap that outdates the earlier names of directories at a moment. Before
 // the last missing move no name is certain, and those are the best guess.
 func (h *reader) movedBefore(moment int) uint64 {
-	if moment < len(h.records) && h.records[moment].number <= h.head.History.Moved {
+	if moment < len(h.records) && h.records[moment].number <= h.head.AuditLog.Moved {
 		return 0
 	}
-	return h.head.History.Moved
+	return h.head.AuditLog.Moved
 }
 
 // gapOf returns the number of the last missing record that may have renamed a record's inode.
 func (h *reader) gapOf(r *fsop.Record) uint64 {
 	if r.Type == fsop.TypeDirectory {
-		return h.head.History.Moved
+		return h.head.AuditLog.Moved
 	}
-	return h.head.History.Lost
+	return h.head.AuditLog.Lost
 }
 
 // uncertain reports whether missing records could make a record's paths wrong.
 func (h *reader) uncertain(r *fsop.Record) bool {
 	name := r.Name == "" && r.Number <= h.gapOf(r)
-	above := max(r.Dir, r.ToDir) > root && r.Number <= h.head.History.Moved
+	above := max(r.Dir, r.ToDir) > root && r.Number <= h.head.AuditLog.Moved
 	return r.Ino != root && (name || above)
 }
 

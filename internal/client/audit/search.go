@@ -23,7 +23,7 @@ type Query struct {
 // Entry is a record with the paths of its time.
 type Entry struct {
 	fsop.Record
-	Source    fsop.HistorySource
+	Source    fsop.AuditLogSource
 	Path, To  string
 	Uncertain bool // records are missing, so the paths are only the best known
 	Merged    bool // from a Follower: a later change that shares this record, with its own time and path
@@ -43,13 +43,13 @@ func newReader(with Ask, after uint64) *reader {
 // newLister returns a reader of today's files, which reads no records.
 func newLister(with Ask) *reader {
 	h := newReader(with, ^uint64(0))
-	h.head = new(fsop.GetHistoryResult)
+	h.head = new(fsop.GetAuditLogResult)
 	return h
 }
 
 // Search calls yield for the selected records, the oldest first. The result tells which records
 // were dropped, also with an UnknownPathError.
-func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult, error) {
+func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetAuditLogResult, error) {
 	h := newReader(with, uint64(max(q.Since, 1)-1)) // no number is below its time
 	if q.Path != "" {                               // the file may have left the path earlier
 		h.newest = 0
@@ -76,7 +76,7 @@ func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetHistoryResult
 }
 
 // each calls yield for the selected ones of the first count records, with their moments.
-func (h *reader) each(q *Query, s subject, head *fsop.GetHistoryResult, count int, yield func(*Entry, int) error) error {
+func (h *reader) each(q *Query, s subject, head *fsop.GetAuditLogResult, count int, yield func(*Entry, int) error) error {
 	var entries []Entry
 	var moments []int
 	for first := 0; first < count; first += batch {
@@ -104,7 +104,7 @@ func (h *reader) each(q *Query, s subject, head *fsop.GetHistoryResult, count in
 	return nil
 }
 
-func (h *reader) entryAt(head *fsop.GetHistoryResult, moment int) Entry {
+func (h *reader) entryAt(head *fsop.GetAuditLogResult, moment int) Entry {
 	return Entry{Record: h.at(moment), Source: sourceOf(head, h.chunks[h.records[moment].chunk].Source)}
 }
 
@@ -126,10 +126,10 @@ func (h *reader) selects(q *Query, s subject, e *Entry, moment int) bool {
 	return concerned || q.Path == ""
 }
 
-func sourceOf(head *fsop.GetHistoryResult, id fsop.Source) fsop.HistorySource {
-	i, found := slices.BinarySearchFunc(head.Sources, id, func(s fsop.HistorySource, id fsop.Source) int { return cmp.Compare(s.ID, id) })
+func sourceOf(head *fsop.GetAuditLogResult, id fsop.Source) fsop.AuditLogSource {
+	i, found := slices.BinarySearchFunc(head.Sources, id, func(s fsop.AuditLogSource, id fsop.Source) int { return cmp.Compare(s.ID, id) })
 	if !found {
-		return fsop.HistorySource{ID: id}
+		return fsop.AuditLogSource{ID: id}
 	}
 	return head.Sources[i]
 }

@@ -93,16 +93,16 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		{s.snapshot("s"), "boss snapshot create s"},
 		{s.setting(true, 1<<20, 7), "boss log-policy --on --size 1048576 --days 7"},
 		{&fsop.CommandSnapshots{Command: order(&fsop.SnapshotCommand{Replaces: 1, Keep: "s"}), Signature: signature}, "boss snapshot keep s"},
-		{&fsop.SetQuota{Order: order(&fsop.QuotaOrder{Users: []fsop.UserQuota{{UID: 5, MaxFiles: 1}}}), Signature: signature}, "boss quota set --user 5 --max-bytes default --max-files 1"},
-		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --dir / --max-bytes default --max-files 9"},
-		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9, EachFiles: 7}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files 7"},
-		{&fsop.SetDirQuota{Order: order(&fsop.DirQuotaOrder{Replaces: 3, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files none"},
-		{&fsop.SetHeld{Order: order(&fsop.HeldOrder{Replaces: 4}), Signature: signature}, "boss quota snapshots --off"},
-		{&fsop.RenewHandles{Order: order(&fsop.RenewalOrder{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
-		{&fsop.SetKey{Order: order(&fsop.KeyOrder{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
-		{&fsop.SetSettings{Order: order(&fsop.SettingsOrder{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
+		{&fsop.SetQuota{Command: order(&fsop.QuotaCommand{Users: []fsop.UserQuota{{UID: 5, MaxFiles: 1}}}), Signature: signature}, "boss quota set --user 5 --max-bytes default --max-files 1"},
+		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --dir / --max-bytes default --max-files 9"},
+		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9, EachFiles: 7}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files 7"},
+		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 3, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files none"},
+		{&fsop.SetHeld{Command: order(&fsop.HeldCommand{Replaces: 4}), Signature: signature}, "boss quota snapshots --off"},
+		{&fsop.RenewHandles{Command: order(&fsop.RenewalCommand{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
+		{&fsop.SetKey{Command: order(&fsop.KeyCommand{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
+		{&fsop.SetSettings{Command: order(&fsop.SettingsCommand{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
 		{&fsop.VoteSettings{Configuration: fsop.Configuration{MaxInodes: 1 << 40, Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},
-		{&fsop.SetPolicy{Order: order(&fsop.PolicyOrder{Exports: []fsop.Export{{Path: "/"}}}), Signature: signature}, "boss export-policy set: version 1"},
+		{&fsop.SetPolicy{Command: order(&fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/"}}}), Signature: signature}, "boss export-policy set: version 1"},
 	} {
 		s.now += fsop.Hour
 		s.must(c.args)
@@ -134,8 +134,8 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 
 func TestTheUserIsTheOneBeforeSquashing(t *testing.T) {
 	s := newSite(t, true)
-	order := fsop.PolicyOrder{Exports: []fsop.Export{{Path: "/", Squash: fsop.SquashAll, AnonUID: 65534, Machines: fsop.Everybody()}}}
-	s.must(&fsop.SetPolicy{Order: fsop.AppendValue(nil, &order), Signature: signature})
+	command := fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/", Squash: fsop.SquashAll, AnonUID: 65534, Machines: fsop.Everybody()}}}
+	s.must(&fsop.SetPolicy{Command: fsop.AppendValue(nil, &command), Signature: signature})
 	s.uid = 1001
 	s.do("make /f")
 	s.shows("/", "desk 1001 made /f")
@@ -144,7 +144,7 @@ func TestTheUserIsTheOneBeforeSquashing(t *testing.T) {
 func TestAGatewayCannotReadTheHistory(t *testing.T) {
 	s := newSite(t, true)
 	early := &site{T: t, fs: newFS(true)} // nobody knows the operators yet
-	for _, a := range []fsop.Args{&fsop.GetHistory{}, &fsop.ReadHistory{}, &fsop.ListMany{}, &fsop.ListLocks{}} {
+	for _, a := range []fsop.Args{&fsop.GetAuditLog{}, &fsop.ReadAuditLog{}, &fsop.ListMany{}, &fsop.ListLocks{}} {
 		for via, want := range map[fsop.FrontEnd]fsop.Status{desk: fsop.EPERM, 999: fsop.EACCES, backup: fsop.OK, operator: fsop.OK} {
 			if got := s.send(via, 0, a).Code(); got != want || early.send(via, 0, a).Code() != fsop.EAGAIN {
 				t.Errorf("%v of client %d: status %d, want %d, and none before the settings", a.Kind(), via, got, want)

@@ -52,7 +52,7 @@ func (h *reader) concerns(s subject, r *fsop.Record, moment int) (by link, does 
 		return by, r.Change != fsop.Commanded
 	}
 	if r.Dir == 0 {
-		does = h.eachLink(r.Ino, moment, h.head.History.Lost, 0, true, func(l link) bool {
+		does = h.eachLink(r.Ino, moment, h.head.AuditLog.Lost, 0, true, func(l link) bool {
 			if (l.name == s.name && s.above[l.dir]) || h.within(s, l.dir, moment, depthMax) {
 				by = l
 			}
@@ -70,8 +70,8 @@ func (h *reader) within(s subject, dir uint64, moment, levels int) bool {
 	}
 	is, known := h.dirsWithin[dir]
 	if !known {
-		is = h.within(s, h.linkAt(dir, moment, h.head.History.Moved, 0, false).dir, moment, levels-1)
-		if gap := h.movedBefore(moment); !is && gap != h.head.History.Moved { // also by the path that is shown
+		is = h.within(s, h.linkAt(dir, moment, h.head.AuditLog.Moved, 0, false).dir, moment, levels-1)
+		if gap := h.movedBefore(moment); !is && gap != h.head.AuditLog.Moved { // also by the path that is shown
 			is = h.within(s, h.linkAt(dir, moment, gap, 0, false).dir, moment, levels-1)
 		}
 		h.dirsWithin[dir] = is

@@ -57,7 +57,7 @@ func placed(op *fsop.Op) bool {
 }
 
 // writeInOrder runs the first call of an operation that placed accepts.
-func (f *Follower) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
+func (f *Backend) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
 	order, small := op.Arrival.Order, fsop.MayBundle(op.Args.(*fsop.Write))
 	queue := order.Queue
 	order.Queue = nil
@@ -83,7 +83,7 @@ func (f *Follower) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, 
 }
 
 // gather runs a small write together with those that join it.
-func (f *Follower) gather(ctx context.Context, op *fsop.Op, own, before *flight, queue fsop.Queue) (cache.Reply, error) {
+func (f *Backend) gather(ctx context.Context, op *fsop.Op, own, before *flight, queue fsop.Queue) (cache.Reply, error) {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
 	gathering, ripe := context.WithTimeout(ctx, gatherMost)
@@ -104,7 +104,7 @@ func (f *Follower) gather(ctx context.Context, op *fsop.Op, own, before *flight,
 }
 
 // depart makes the call of a flight, behind another one, which may be nil.
-func (f *Follower) depart(ctx context.Context, op *fsop.Op, own, before *flight) (cache.Reply, error) {
+func (f *Backend) depart(ctx context.Context, op *fsop.Op, own, before *flight) (cache.Reply, error) {
 	order := op.Arrival.Order
 	if before != nil {
 		if err := before.link.Await(ctx, chain.Begun); err != nil {

@@ -20,11 +20,11 @@ import (
 
 // guest is a virtual machine with a gateway's backend, which has a file in its cache.
 type guest struct {
-	*fsclient.Follower
+	*fsclient.Backend
 	t       *testing.T
 	w       *world.World
 	machine *simnet.Machine
-	other   *fsclient.Follower // on another machine
+	other   *fsclient.Backend // on another machine
 	root    fsop.Handle
 	file    fsop.Handle
 
@@ -52,11 +52,11 @@ func inAGuest(t *testing.T, test func(*guest)) {
 		})
 		w.Must(err)
 		defer c.Close()
-		g.Follower = fsclient.Follow(c, fsop.FrontEnd(id.Principal.ID))
+		g.Backend = fsclient.Cached(c, fsop.FrontEnd(id.Principal.ID))
 		g.root = call[*fsop.LookupResult](w.Context(), t, g, &fsop.Resolve{Path: "/"}).Object
 		g.file = call[*fsop.CreateResult](w.Context(), t, g.other, &fsop.Create{Dir: g.root, Name: "file"}).Object
 		g.otherWrites("old")
-		follows(w.Context(), t, g.Follower, g.file)
+		follows(w.Context(), t, g.Backend, g.file)
 		g.read(w.Context())
 		test(g)
 	})
@@ -156,7 +156,7 @@ func TestARecallDoesNotStallAGuest(t *testing.T) {
 		ctx := g.w.Context()
 		for round := range 16 {
 			shared := call[*fsop.CreateResult](ctx, g.t, g.other, &fsop.Mkdir{Dir: g.root, Name: string(rune('a' + round))}).Object
-			follows(ctx, g.t, g.Follower, shared)
+			follows(ctx, g.t, g.Backend, shared)
 			var writer sync.WaitGroup
 			writer.Go(func() {
 				time.Sleep(time.Duration(round) * roundTrip / 16) // simulated

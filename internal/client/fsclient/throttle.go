@@ -152,13 +152,13 @@ func (t *throttle) limit() int64 {
 }
 
 // Throttled implements nfs.ThrottledBackend.
-func (f *Follower) Throttled() bool {
+func (f *Backend) Throttled() bool {
 	f.throttle.mu.Lock()
 	defer f.throttle.mu.Unlock()
 	return f.throttle.limit() > 0
 }
 
-func (f *Follower) readThrottle(ctx context.Context) (epoch.Throttle, error) {
+func (f *Backend) readThrottle(ctx context.Context) (epoch.Throttle, error) {
 	if f.client.Cluster() == nil { // it follows no epochs
 		return epoch.Throttle{}, nil
 	}

@@ -20,7 +20,7 @@ func TestTheForecastWarnsInTimeAndOnlyThen(t *testing.T) {
 		return func(hour int) int { return between(from, to, pages)(hour % 24) }
 	}
 	always := func(pages int) func(int) int { return daily(0, 24, pages) }
-	standard := fsop.RulesNewest.DefaultSchedule()
+	standard := fsop.LevelNewest.DefaultSchedule()
 	for _, c := range []struct {
 		name     string
 		schedule fsop.Schedule
@@ -67,7 +67,7 @@ func TestTheForecastWarnsInTimeAndOnlyThen(t *testing.T) {
 // followForecast returns the hour of the first warning, the hours that this gave, and the hour of
 // the first write that failed. Each is 0 if there was none.
 func followForecast(t *testing.T, s fsop.Schedule, rewrites func(hour int) int) (warned, in, full int) {
-	f := newFiles(t, fsstate.Config{Rules: fsop.RulesNewest, MaxBytes: 4 << 20, Schedule: s})
+	f := newFiles(t, fsstate.Config{FeatureLevel: fsop.LevelNewest, MaxBytes: 4 << 20, Schedule: s})
 	f.now = 20000*fsop.Day + 10*fsop.Minute
 	file := must[*fsop.CreateResult](f, &fsop.Create{Dir: f.lookup("/"), Name: "file"}).Object
 	rewrite := func(pages, hour int) (ok bool) {

@@ -16,7 +16,7 @@ type Note struct {
 }
 
 // RestoreNotes returns the notes of the last restore, which was of a snapshot, by path. A live file
-// that has been removed since has none. A cluster below fsop.RulesToday keeps no notes.
+// that has been removed since has none. A cluster below fsop.LevelToday keeps no notes.
 func RestoreNotes(with Ask, snapshot string) (notes []Note, err error) {
 	live, then := newSide(with, ""), newSide(with, snapshot)
 	for list := new(fsop.ListRestoreNotes); ; {

@@ -13,8 +13,8 @@ import (
 // There are more notes than one answer has. Afterwards a user moves one of the files, and removes another.
 func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
 	const count = 1100
-	for _, level := range []fsop.Rules{fsop.RulesToday - 1, fsop.RulesToday} {
-		f := newFiles(t, fsstate.Config{Rules: level})
+	for _, level := range []fsop.FeatureLevel{fsop.LevelToday - 1, fsop.LevelToday} {
+		f := newFiles(t, fsstate.Config{FeatureLevel: level})
 		root := f.lookup("/")
 		dir := must[*fsop.CreateResult](f, &fsop.Mkdir{Dir: root, Name: "d"}).Object
 		var files []fsop.Handle
@@ -24,8 +24,8 @@ func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
 			files = append(files, must[*fsop.CreateResult](f, &fsop.Create{Dir: dir, Name: name}).Object)
 			want = append(want, Note{fsop.RestoreKept, fsop.TypeRegular, "/d/" + name})
 		}
-		f.order(fsop.SnapshotOrder{Create: "s"})
-		f.command(fsop.SnapshotCommand{Restore: &fsop.RestoreOrder{Snapshot: "s", Path: "/", Undo: "undo"}})
+		f.order(fsop.SnapshotSetCommand{Create: "s"})
+		f.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/", Undo: "undo"}})
 		for _, file := range files {
 			must[fsop.Result](f, &fsop.Write{Object: file, Data: []byte("saved")})
 		}
@@ -33,7 +33,7 @@ func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
 		must[fsop.Result](f, &fsop.Rename{FromDir: dir, FromName: "0000", ToDir: root, ToName: "a"})
 		must[fsop.Result](f, &fsop.Remove{Dir: dir, Name: "1099"})
 		want[0].Path, want = "/a", want[:count-1]
-		if level < fsop.RulesToday {
+		if level < fsop.LevelToday {
 			want = nil
 		}
 		got, err := RestoreNotes(Of(f.fs.Snapshot()), "s")

@@ -141,12 +141,12 @@ func (f *files) rename(from, to string) {
 }
 
 func TestUsageAddsUpOverManyParts(t *testing.T) {
-	f := newFiles(t, fsstate.Config{Rules: fsop.RulesNewest})
+	f := newFiles(t, fsstate.Config{FeatureLevel: fsop.LevelNewest})
 	const dirs = 2500 // more than one ListNames returns
 	for i := range dirs {
 		f.mkdir(fmt.Sprint("/", i))
 	}
-	f.order(fsop.SnapshotOrder{Create: "s"})
+	f.order(fsop.SnapshotSetCommand{Create: "s"})
 	for i := range dirs / 10 {
 		must[fsop.Result](f, &fsop.Rmdir{Dir: f.lookup("/"), Name: fmt.Sprint(10 * i)})
 	}
@@ -166,7 +166,7 @@ func TestUsageAddsUpOverManyParts(t *testing.T) {
 }
 
 func TestUsageLosesNoFileWhenDirectoriesSeemToFormACycle(t *testing.T) {
-	f := newFiles(t, fsstate.Config{Rules: fsop.RulesNewest})
+	f := newFiles(t, fsstate.Config{FeatureLevel: fsop.LevelNewest})
 	early := f.mkdir("/early")
 	for i := range 1100 {
 		must[fsop.Result](f, &fsop.Create{Dir: early, Name: fmt.Sprint(i)})
@@ -184,14 +184,14 @@ func TestUsageLosesNoFileWhenDirectoriesSeemToFormACycle(t *testing.T) {
 }
 
 func TestUsageNumbersDirectoriesWhoseNamesGoAfterTheScan(t *testing.T) {
-	f := newFiles(t, fsstate.Config{Rules: fsop.RulesNewest})
+	f := newFiles(t, fsstate.Config{FeatureLevel: fsop.LevelNewest})
 	for _, dir := range []string{"/old", "/a", "/a/b"} {
 		f.mkdir(dir)
 	}
-	f.order(fsop.SnapshotOrder{Create: "s"})
+	f.order(fsop.SnapshotSetCommand{Create: "s"})
 	must[fsop.Result](f, &fsop.Rmdir{Dir: f.lookup("/"), Name: "old"})
 	space := f.measure(func() {})
-	f.order(fsop.SnapshotOrder{Delete: []string{"s"}})
+	f.order(fsop.SnapshotSetCommand{Delete: []string{"s"}})
 	f.rename("/a/b", "/b")
 	f.rename("/b", "/a")
 	if got := fmt.Sprint(slices.Sorted(maps.Keys(f.byPath(space)))); got != "[/ /…inode-2 /…inode-3 /…inode-3/…inode-4]" {
@@ -200,7 +200,7 @@ func TestUsageNumbersDirectoriesWhoseNamesGoAfterTheScan(t *testing.T) {
 }
 
 func TestUsageShortensThePathsOfADeepTree(t *testing.T) {
-	f := newFiles(t, fsstate.Config{Rules: fsop.RulesNewest})
+	f := newFiles(t, fsstate.Config{FeatureLevel: fsop.LevelNewest})
 	dir := f.lookup("/")
 	for range 100 {
 		dir = must[*fsop.CreateResult](f, &fsop.Mkdir{Dir: dir, Name: strings.Repeat("n", fsop.NameMax)}).Object

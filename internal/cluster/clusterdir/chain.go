@@ -131,7 +131,7 @@ func learn(epochs *follow.Keeper, path string) error {
 	for lines.Scan() {
 		link, err := epoch.DecodeLink(lines.Bytes())
 		chain := epochs.Chain()
-		if err != nil || link.Order.Epoch != chain.Epoch()+1 {
+		if err != nil || link.Change.Epoch != chain.Epoch()+1 {
 			continue
 		}
 		if _, err := chain.Extend(link); err == nil { // the valid link that ends the newest epoch

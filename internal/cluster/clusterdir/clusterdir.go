@@ -56,11 +56,11 @@ func keyFile(dir string, cluster *config.Cluster, p wire.Principal) (path string
 //
 // The passphrase seals all keys unless it is nil.
 func Write(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase []byte, more func() error) error {
-	return WriteSealed(dir, cluster, ids, passphrase, passphrase, more)
+	return WriteEncrypted(dir, cluster, ids, passphrase, passphrase, more)
 }
 
-// WriteSealed is Write with another passphrase, personal, for operators and backups.
-func WriteSealed(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase, personal []byte, more func() error) error {
+// WriteEncrypted is Write with another passphrase, personal, for operators and backups.
+func WriteEncrypted(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase, personal []byte, more func() error) error {
 	path, making := filepath.Join(dir, "cluster.toml"), filepath.Join(dir, "making")
 	if err := free(path); err != nil {
 		return err

@@ -28,11 +28,11 @@ func WarnOfOpenPassphrase(path string, log *slog.Logger) {
 }
 
 // Sealed reports whether a file is a key under a passphrase.
-func Sealed(path string) bool { return auth.IsSealed(path) }
+func Sealed(path string) bool { return auth.IsEncrypted(path) }
 
-// KeepSealed returns an error if one of the old key files is sealed. It is for commands that would
+// KeepEncrypted returns an error if one of the old key files is sealed. It is for commands that would
 // write their successor in clear text; flag is the one that gives it a passphrase.
-func KeepSealed(flag string, old ...string) error {
+func KeepEncrypted(flag string, old ...string) error {
 	i := slices.IndexFunc(old, Sealed)
 	if i < 0 {
 		return nil

@@ -44,7 +44,7 @@ func ReplaceReplica(ctx context.Context, dir string, id uint32, hosts []string, 
 		return nil, err
 	}
 	if passphrase == nil && !clearText {
-		if err := KeepSealed("--passphrase-file", ReplicaKeyFiles(dir, wire.ReplicaID(id))...); err != nil {
+		if err := KeepEncrypted("--passphrase-file", ReplicaKeyFiles(dir, wire.ReplicaID(id))...); err != nil {
 			return nil, err
 		}
 	}
@@ -127,7 +127,7 @@ func ReplaceClient(ctx context.Context, dir string, id wire.ClientID, passphrase
 		passphrase, flag = personal, "--encrypt"
 	}
 	if passphrase == nil && !clearText {
-		if err := KeepSealed(flag, ClientKeyFiles(dir, client, cluster.Clients)...); err != nil {
+		if err := KeepEncrypted(flag, ClientKeyFiles(dir, client, cluster.Clients)...); err != nil {
 			return nil, nil, err
 		}
 	}

@@ -179,7 +179,7 @@ func (h heldKeys) named(cluster *config.Cluster, id wire.ReplicaID) *storedKey {
 
 // Offer returns the replica's key for a version of the plan, which it first makes and stores if it
 // has none. It erases those for earlier versions, so a quorum must have reported this one.
-func (k *ReplicaKeys) Offer(plan *epoch.Order, version uint64) (auth.PublicKey, error) {
+func (k *ReplicaKeys) Offer(plan *epoch.Change, version uint64) (auth.PublicKey, error) {
 	k.writing.Lock()
 	defer k.writing.Unlock()
 	if plan.Epoch <= k.erased {

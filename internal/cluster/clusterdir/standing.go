@@ -85,12 +85,12 @@ func (h heldKeys) lastEntry(file *config.Cluster, chain *epoch.Chain, id wire.Re
 		entry = file.Replicas[id]
 	}
 	for i, link := range slices.Backward(links) {
-		o := &link.Order
+		o := &link.Change
 		if int64(id) < int64(len(o.Replicas)) && own(o.Replicas[id].Key) {
 			return o.Replicas[id].Config(id), links[i+1:], true
 		}
 		// Only the first link, or one after init --replace, has a key that no earlier link names.
-		if int64(id) < int64(len(o.From)) && own(o.From[id]) && (i == 0 || links[i-1].Order.Replicas[id].Key != o.From[id]) {
+		if int64(id) < int64(len(o.From)) && own(o.From[id]) && (i == 0 || links[i-1].Change.Replicas[id].Key != o.From[id]) {
 			entry.ID, entry.Key = id, o.From[id]
 			return entry, links[i:], true
 		}
@@ -100,6 +100,6 @@ func (h heldKeys) lastEntry(file *config.Cluster, chain *epoch.Chain, id wire.Re
 
 func (k *ReplicaKeys) removedBy(links []*epoch.Link) bool {
 	return slices.ContainsFunc(links, func(l *epoch.Link) bool {
-		return int64(k.id) >= int64(len(l.Order.Replicas)) || l.Order.Replicas[k.id].New
+		return int64(k.id) >= int64(len(l.Change.Replicas)) || l.Change.Replicas[k.id].New
 	})
 }

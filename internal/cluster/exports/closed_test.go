@@ -244,16 +244,16 @@ func TestSettingAShownPolicyDecidesNothing(t *testing.T) {
 func TestAClusterFileMeansWhatItMeantToItsRelease(t *testing.T) {
 	own := []fsop.Export{{Path: "/", Machines: fsop.OwnHost()}}
 	for _, tc := range []struct {
-		level   fsop.Rules
+		level   fsop.FeatureLevel
 		written []config.Export
 		want    []fsop.Export
 	}{
-		{fsop.RulesClosed - 1, nil, nil},
-		{fsop.RulesClosed - 1, []config.Export{{Path: "/"}}, []fsop.Export{{Path: "/"}}},
-		{fsop.RulesClosed, nil, own},
-		{fsop.RulesClosed, []config.Export{{Path: "/"}}, own},
+		{fsop.LevelClosed - 1, nil, nil},
+		{fsop.LevelClosed - 1, []config.Export{{Path: "/"}}, []fsop.Export{{Path: "/"}}},
+		{fsop.LevelClosed, nil, own},
+		{fsop.LevelClosed, []config.Export{{Path: "/"}}, own},
 	} {
-		if d := cmp.Diff(tc.want, First(&config.Cluster{Rules: uint32(tc.level), Exports: tc.written})); d != "" {
+		if d := cmp.Diff(tc.want, First(&config.Cluster{FeatureLevel: uint32(tc.level), Exports: tc.written})); d != "" {
 			t.Errorf("level %d, %v: %s", tc.level, tc.written, d)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"bfsd/internal/core/fsop"
 )
 
-// Releases before fsop.RulesClosed wrote three kinds of entries that may give more than anybody meant:
+// Releases before fsop.LevelClosed wrote three kinds of entries that may give more than anybody meant:
 //
 //	without machines                    for every host; now for the front end's own
 //	with networks, without front ends   for every gateway that claims such an address; now for the replicas

@@ -26,13 +26,13 @@ func RoomFor(share, log uint64) uint64 {
 	if share > rewriteMost {
 		room = max(room, (share-rewriteMost)/8*7) // an eighth holds outdated pages
 	}
-	room -= min(room, fsop.HistoryBytesFor(room/65*64))
+	room -= min(room, fsop.AuditLogBytesFor(room/65*64))
 	return max(room, 1) // 0 means no limit
 }
 
 // diskFor is the inverse of RoomFor.
 func diskFor(size, log uint64) uint64 {
-	size += fsop.HistoryBytesFor(size)
+	size += fsop.AuditLogBytesFor(size)
 	files := min(size*rewriteFactor, (size+6)/7*8+rewriteMost)
 	return files + min(log, files)
 }

@@ -49,7 +49,7 @@ var needs = [...]need{{3, 384 << 20}, {1.15, 1600 << 20}}
 var reading = need{1.0 / 4096, 1228 << 20}
 
 func (n need) of(size uint64) uint64 {
-	return uint64(n.perByte*float64(size)) + n.base + fsop.HistoryBytesFor(size)
+	return uint64(n.perByte*float64(size)) + n.base + fsop.AuditLogBytesFor(size)
 }
 
 // MemoryNeeded is the memory in which replicas on one machine hold a full file system.
@@ -95,7 +95,7 @@ func filesIn(memory uint64) uint64 {
 	for _, n := range needs {
 		const whole = 1 << 20
 		free := memory - min(memory, n.base)
-		free -= min(free, fsop.HistoryBytesFor(math.MaxUint64))
+		free -= min(free, fsop.AuditLogBytesFor(math.MaxUint64))
 		most = max(most, uint64(float64(free)/n.perByte)/whole*whole)
 	}
 	return most

@@ -11,7 +11,7 @@ import (
 )
 
 var errOverwrote = fmt.Errorf("%w: the append has overwritten another client's; raise the cluster's feature level to %d",
-	syscall.EIO, fsop.RulesAppend)
+	syscall.EIO, fsop.LevelAppend)
 
 // append adds p to the file, in pieces of at most fsop.IOMax bytes. Only appends through another
 // Mount can come between them. It moves the offset to n bytes before the end of the last piece,
@@ -54,13 +54,13 @@ func (f *file) writeAtEnd(args fsop.Args) (fsop.Result, error) {
 	return f.writeReserved(w)
 }
 
-// lacksAppend reports whether a result comes from a feature level below fsop.RulesAppend.
+// lacksAppend reports whether a result comes from a feature level below fsop.LevelAppend.
 func lacksAppend(w *fsop.Write, r fsop.Result) bool {
 	before := r.(*fsop.WriteResult).Wcc.Before
 	return r.Code() == fsop.EFBIG && before != nil && before.Size <= fsop.SizeMax-uint64(len(w.Data))
 }
 
-// writeReserved appends below fsop.RulesAppend, as during an upgrade. A share reservation keeps other
+// writeReserved appends below fsop.LevelAppend, as during an upgrade. A share reservation keeps other
 // programs' appends out. Unlike a lock, it does not wait for the programs' own locks.
 func (f *file) writeReserved(w *fsop.Write) (fsop.Result, error) {
 	m := f.fs.mount

@@ -41,12 +41,12 @@ func program(t *testing.T, backend nfs.Backend, name string) (*FS, billy.File) {
 	return f, must(f.OpenFile("log", os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o666))
 }
 
-// atBothLevels runs a test below fsop.RulesAppend, and at it.
+// atBothLevels runs a test below fsop.LevelAppend, and at it.
 func atBothLevels(t *testing.T, maxBytes uint64, test func(*testing.T, *encoded)) {
-	for _, level := range []fsop.Rules{fsop.RulesAppend - 1, fsop.RulesAppend} {
+	for _, level := range []fsop.FeatureLevel{fsop.LevelAppend - 1, fsop.LevelAppend} {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				test(t, &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, Rules: level, MaxBytes: maxBytes})})
+				test(t, &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, FeatureLevel: level, MaxBytes: maxBytes})})
 			})
 		})
 	}
@@ -104,7 +104,7 @@ func TestAnAppendMeetsTheLimitsOfAWrite(t *testing.T) {
 
 // Mounts and programs of release 0.11 reserve nothing.
 func TestAnAppendThatOverwritesAnotherFails(t *testing.T) {
-	backend := &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsop.RulesAppend - 1})}
+	backend := &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, FeatureLevel: fsop.LevelAppend - 1})}
 	other, _ := program(t, backend, "other")
 	_, log := program(t, intercepted{backend, func(args fsop.Args) {
 		if w, writes := args.(*fsop.Write); writes && w.Offset == 0 {
@@ -115,12 +115,12 @@ func TestAnAppendThatOverwritesAnotherFails(t *testing.T) {
 }
 
 func TestAnAppendGoesOnWhenTheFeatureLevelRises(t *testing.T) {
-	backend := &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsop.RulesAppend - 1})}
+	backend := &encoded{fs: fsstate.New(fsstate.Config{Mode: 0o777, FeatureLevel: fsop.LevelAppend - 1})}
 	f, theirs := program(t, backend, "other")
 	_, log := program(t, intercepted{backend, func(args fsop.Args) {
 		if args.Kind() == fsop.KindShare {
 			backend.Lock()
-			backend.fs.Raise(fsop.RulesAppend)
+			backend.fs.Raise(fsop.LevelAppend)
 			backend.Unlock()
 			must(io.WriteString(theirs, "theirs "))
 		}

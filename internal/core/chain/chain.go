@@ -1,6 +1,6 @@
 // Package chain links requests of one client that should execute in order, although they are in
 // flight together. A request's operation names the one before it, and the primary proposes it after
-// that one (replica/pbft/follow.go).
+// that one (replica/pbft/chains.go).
 package chain
 
 import (

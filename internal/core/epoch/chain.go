@@ -38,26 +38,26 @@ func (c *Chain) Missing() uint64 { return c.Epoch() - uint64(len(c.links)) }
 func (c *Chain) Operators() []Operator {
 	all := Operators(c.now.Clients)
 	if n := len(c.links); n > 0 {
-		all = append(all, c.links[n-1].Order.Operators...)
+		all = append(all, c.links[n-1].Change.Operators...)
 	}
 	return all
 }
 
-func (c *Chain) follows(o *Order) error {
+func (c *Chain) follows(o *Change) error {
 	if o.Cluster != c.now.ID || o.Epoch != c.Epoch()+1 || o.Previous != identify(c.now.Epoch) || len(o.From) != c.now.N() {
 		return fmt.Errorf("it does not follow epoch %d of cluster %v", c.Epoch(), c.now.ID)
 	}
 	return nil
 }
 
-func (c *Chain) trusts(o *Order) bool {
+func (c *Chain) trusts(o *Change) bool {
 	trusted := c.Operators()
 	return slices.ContainsFunc(o.Sponsors(), func(s Operator) bool { return slices.Contains(trusted, s) })
 }
 
 // Agrees says why this member must make no offer for a plan: it might refuse the link, or the
 // replicas might be unable to seal it.
-func (c *Chain) Agrees(plan *Order) error {
+func (c *Chain) Agrees(plan *Change) error {
 	if err := c.follows(plan); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c *Chain) Extend(l *Link) (*Chain, error) { return c.add(l, false) }
 func (c *Chain) Restore(l *Link) (*Chain, error) { return c.add(l, true) }
 
 func (c *Chain) add(l *Link, own bool) (next *Chain, err error) {
-	switch e := l.Order.Epoch; {
+	switch e := l.Change.Epoch; {
 	case e > c.Epoch():
 		next, err = c.forward(l, own)
 	case e > c.Missing():
@@ -90,30 +90,30 @@ func (c *Chain) add(l *Link, own bool) (next *Chain, err error) {
 		next, err = c.backward(l)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the change to epoch %d is refused: %w", l.Order.Epoch, err)
+		return nil, fmt.Errorf("the change to epoch %d is refused: %w", l.Change.Epoch, err)
 	}
 	return next, nil
 }
 
 func (c *Chain) forward(l *Link, own bool) (*Chain, error) {
-	if err := c.follows(&l.Order); err != nil {
+	if err := c.follows(&l.Change); err != nil {
 		return nil, err
 	}
 	if err := l.Check(); err != nil {
 		return nil, err
 	}
-	if known := c.knownSeals(l); !own && (known <= c.now.F() || !c.trusts(&l.Order)) {
+	if known := c.knownSeals(l); !own && (known <= c.now.F() || !c.trusts(&l.Change)) {
 		return nil, ErrUntrusted
 	}
 	now := *c.now
-	now.Epoch, now.Replicas = l.Begins(), Entries(l.Order.Replicas)
+	now.Epoch, now.Replicas = l.Begins(), Entries(l.Change.Replicas)
 	return &Chain{&now, append(slices.Clip(c.links), l)}, nil
 }
 
 // knownSeals needs a link that follows the chain, and has passed Check.
 func (c *Chain) knownSeals(l *Link) (known int) {
 	for _, s := range l.Seals {
-		if l.Order.From[s.Replica] == c.now.Replicas[s.Replica].Key {
+		if l.Change.From[s.Replica] == c.now.Replicas[s.Replica].Key {
 			known++
 		}
 	}
@@ -123,16 +123,16 @@ func (c *Chain) knownSeals(l *Link) (known int) {
 // Sealed reports whether a quorum of the keys that this member knows has sealed the next link,
 // whoever has ordered it. That alone is no reason for trust, because old keys may be stolen.
 func (c *Chain) Sealed(l *Link) bool {
-	return c.follows(&l.Order) == nil && l.Check() == nil && c.knownSeals(l) >= c.now.Quorum()
+	return c.follows(&l.Change) == nil && l.Check() == nil && c.knownSeals(l) >= c.now.Quorum()
 }
 
 // backward needs no trust in keys, because a digest names each earlier link.
 func (c *Chain) backward(l *Link) (*Chain, error) {
 	want := identify(c.now.Epoch)
 	if len(c.links) > 0 {
-		want = c.links[0].Order.Previous
+		want = c.links[0].Change.Previous
 	}
-	if l.Order.Epoch != c.Missing() || identify(l.Begins()) != want {
+	if l.Change.Epoch != c.Missing() || identify(l.Begins()) != want {
 		return nil, fmt.Errorf("it is not the one that led to epoch %d", c.Missing())
 	}
 	if err := l.Check(); err != nil {

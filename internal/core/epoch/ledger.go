@@ -16,7 +16,7 @@ type Ledger struct {
 	Version uint64 `json:"version"` // counts the plans that were made or dropped
 
 	// The plan and its offers stay after their order, for the newcomers to go on fetching.
-	Plan     *Order            `json:"plan,omitempty"`
+	Plan     *Change           `json:"plan,omitempty"`
 	Offers   []*auth.PublicKey `json:"offers,omitempty"` // by replica of the plan; nil: none yet
 	Throttle Throttle          `json:"throttle,omitzero"`
 
@@ -29,7 +29,7 @@ type Ledger struct {
 type Command struct {
 	Propose  *Proposal       `json:"propose,omitempty"`
 	Offer    *Offer          `json:"offer,omitempty"`
-	Order    *Signed         `json:"order,omitempty"`
+	Change   *Signed         `json:"order,omitempty"`
 	Endorse  *Endorsement    `json:"endorse,omitempty"`
 	Throttle *SignedThrottle `json:"throttle,omitempty"`
 }
@@ -37,7 +37,7 @@ type Command struct {
 // Proposal replaces the plan, and drops all offers.
 type Proposal struct {
 	Replaces  uint64   `json:"replaces"` // Ledger.Version
-	Plan      *Order   `json:"plan"`     // nil: no change is planned any more
+	Plan      *Change  `json:"plan"`     // nil: no change is planned any more
 	By        Operator `json:"by"`
 	Signature []byte   `json:"signature"`
 }
@@ -70,14 +70,14 @@ var (
 
 // Ending returns the order that ends an epoch, or nil.
 func (l *Ledger) Ending(epoch uint64) *Signed {
-	if l.Last != nil && l.Last.Order.Epoch > epoch {
+	if l.Last != nil && l.Last.Change.Epoch > epoch {
 		return l.Last
 	}
 	return nil
 }
 
 // Planned returns the plan for the epoch after one, or nil.
-func (l *Ledger) Planned(epoch uint64) *Order {
+func (l *Ledger) Planned(epoch uint64) *Change {
 	if l.Plan != nil && l.Plan.Epoch > epoch {
 		return l.Plan
 	}
@@ -98,8 +98,8 @@ func (l *Ledger) Joiners(epoch uint64) (clients []config.Client) {
 
 // Draft returns the plan that changes only the keys. The caller edits its Replicas. clients are
 // those of the state.
-func (l *Ledger) Draft(now *config.Cluster, by Operator, clients []config.Client) *Order {
-	o := &Order{
+func (l *Ledger) Draft(now *config.Cluster, by Operator, clients []config.Client) *Change {
+	o := &Change{
 		Cluster: now.ID, Epoch: now.Epoch.Number + 1, Previous: identify(now.Epoch),
 		By: by, Operators: Operators(clients), Endorsements: l.Endorsements,
 	}
@@ -111,7 +111,7 @@ func (l *Ledger) Draft(now *config.Cluster, by Operator, clients []config.Client
 }
 
 // Propose signs a plan, or with nil its end. signer must have the key of by.
-func (l *Ledger) Propose(plan *Order, by Operator, signer Signer) *Proposal {
+func (l *Ledger) Propose(plan *Change, by Operator, signer Signer) *Proposal {
 	p := &Proposal{Replaces: l.Version, Plan: plan, By: by}
 	p.Signature = signer.Sign(p.message())
 	return p
@@ -119,7 +119,7 @@ func (l *Ledger) Propose(plan *Order, by Operator, signer Signer) *Proposal {
 
 // Next returns the order that follows from the plan and the offers so far. A newcomer's front end
 // gets request numbers that no earlier machine can have used up.
-func (l *Ledger) Next() (*Order, error) {
+func (l *Ledger) Next() (*Change, error) {
 	if l.Plan == nil {
 		return nil, ErrOutdated
 	}
@@ -157,8 +157,8 @@ func (l *Ledger) Apply(at Context, from wire.ClientID, c *Command) (*Ledger, err
 		err = next.propose(at, c.Propose)
 	case c.Offer != nil:
 		err = next.offer(at, from, c.Offer)
-	case c.Order != nil:
-		err = next.order(at, c.Order)
+	case c.Change != nil:
+		err = next.order(at, c.Change)
 	default:
 		err = errors.New("the command is empty")
 	}
@@ -260,7 +260,7 @@ func (l *Ledger) offer(at Context, from wire.ClientID, o *Offer) error {
 }
 
 func (l *Ledger) order(at Context, s *Signed) error {
-	if !at.isOperator(s.Order.By) || !s.authentic() {
+	if !at.isOperator(s.Change.By) || !s.authentic() {
 		return ErrForbidden
 	}
 	if l.Planned(at.Epoch) == nil {
@@ -270,7 +270,7 @@ func (l *Ledger) order(at Context, s *Signed) error {
 	if err != nil {
 		return err
 	}
-	if s.Order.Digest() != want.Digest() {
+	if s.Change.Digest() != want.Digest() {
 		return ErrOutdated
 	}
 	l.Last = s

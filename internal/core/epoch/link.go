@@ -25,10 +25,10 @@ type Seal struct {
 
 // Begins describes the epoch to which the link leads.
 func (l *Link) Begins() config.Epoch {
-	return config.Epoch{Number: l.Order.Epoch, Sequence: uint64(l.Seq), Root: l.Root, Order: l.Order.Digest()}
+	return config.Epoch{Number: l.Change.Epoch, Sequence: uint64(l.Seq), Root: l.Root, Change: l.Change.Digest()}
 }
 
-func (l *Link) sealed() []byte { return message("seal", []any{l.Order.Digest(), l.Seq, l.Root}) }
+func (l *Link) sealed() []byte { return message("seal", []any{l.Change.Digest(), l.Seq, l.Root}) }
 
 // Seal returns a replica's seal of the link. keys must be those of the epoch that ends.
 func (l *Link) Seal(replica wire.ReplicaID, keys Signer) Seal {
@@ -37,7 +37,7 @@ func (l *Link) Seal(replica wire.ReplicaID, keys Signer) Seal {
 
 // Fits reports whether s is a valid seal of the link.
 func (l *Link) Fits(s Seal) bool {
-	o := &l.Order
+	o := &l.Change
 	return int64(s.Replica) < int64(len(o.From)) && auth.VerifySignature(o.Cluster.InEpoch(o.Epoch-1),
 		wire.Principal{Role: wire.RoleReplica, ID: uint32(s.Replica)}, o.From[s.Replica], l.sealed(), s.Signature)
 }
@@ -45,7 +45,7 @@ func (l *Link) Fits(s Seal) bool {
 // Check verifies all signatures by the keys that the link itself names. Whether these deserve trust
 // is for a Chain to say.
 func (l *Link) Check() error {
-	if err := l.Order.Check(); err != nil {
+	if err := l.Change.Check(); err != nil {
 		return err
 	}
 	if l.Seq == 0 || l.Seq > wire.MaxNumber {
@@ -54,7 +54,7 @@ func (l *Link) Check() error {
 	if !l.authentic() {
 		return errors.New("the operator's signature is wrong")
 	}
-	if need := quorum(len(l.Order.From)); len(l.Seals) < need {
+	if need := quorum(len(l.Change.From)); len(l.Seals) < need {
 		return fmt.Errorf("%d replicas have signed it, and %d are needed", len(l.Seals), need)
 	}
 	for i, s := range l.Seals {

@@ -50,7 +50,7 @@ func (e *Endorsement) authentic(cluster auth.ClusterID) bool {
 
 // Sponsors returns the order's operator, and those whose endorsements lead to it. A member must
 // trust one of them.
-func (o *Order) Sponsors() []Operator {
+func (o *Change) Sponsors() []Operator {
 	sponsors := []Operator{o.By}
 	for i := len(o.Endorsements) - 1; i >= 0; i-- {
 		if e := &o.Endorsements[i]; slices.Contains(sponsors, e.Of) && e.authentic(o.Cluster) {

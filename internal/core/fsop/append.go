@@ -2,9 +2,9 @@ package fsop
 
 import "math"
 
-// RulesAppend is the version from which a Write may have the offset AtEnd. Earlier ones answer
+// LevelAppend is the version from which a Write may have the offset AtEnd. Earlier ones answer
 // EFBIG. Other clients' caches are not concerned: they are recalled as for any Write.
-const RulesAppend Rules = 11
+const LevelAppend FeatureLevel = 11
 
 // AtEnd as the Offset of a Write stands for the size that the file has when the Write executes. The
 // result has that size in Wcc.Before.

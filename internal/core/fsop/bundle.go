@@ -5,9 +5,9 @@ import (
 	"iter"
 )
 
-// RulesBundles is the version from which a request may be a bundle. Caches are not concerned, as
-// with RulesRevoked.
-const RulesBundles Rules = 9
+// LevelBundles is the version from which a request may be a bundle. Caches are not concerned, as
+// with LevelRevoked.
+const LevelBundles FeatureLevel = 9
 
 // A bundle is several small Writes of one file in one request. Each stays an operation of its own,
 // with its arrival, its checks, its result and its entry in the duplicate-request cache. Their data

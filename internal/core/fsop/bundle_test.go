@@ -60,10 +60,10 @@ func TestBundlesBeyondTheLimitsAreNone(t *testing.T) {
 func TestTinyWritesCountAsPages(t *testing.T) {
 	for _, c := range []struct {
 		size  int
-		rules Rules
+		level FeatureLevel
 		want  int
-	}{{1, RulesBundles, BundleMax * (PageSize - 1)}, {PageSize, RulesBundles, 0}, {1, RulesBundles - 1, 0}} {
-		if work := EncodedWork(bundleOf(BundleMax, c.size), c.rules); work != c.want {
+	}{{1, LevelBundles, BundleMax * (PageSize - 1)}, {PageSize, LevelBundles, 0}, {1, LevelBundles - 1, 0}} {
+		if work := EncodedWork(bundleOf(BundleMax, c.size), c.level); work != c.want {
 			t.Errorf("%+v: the work is %d", c, work)
 		}
 	}

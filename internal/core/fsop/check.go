@@ -31,9 +31,9 @@ func atMost[N int | uint32](limit N, s Status, what string, n N) *OpError {
 }
 
 // checkSigned bounds an operator's order and its signature.
-func checkSigned(what string, order []byte, limit int, signature []byte) *OpError {
-	if len(order) > limit || len(signature) > SignatureMax {
-		return refuse(EBADOP, "%s of %d bytes with a signature of %d", what, len(order), len(signature))
+func checkSigned(what string, command []byte, limit int, signature []byte) *OpError {
+	if len(command) > limit || len(signature) > SignatureMax {
+		return refuse(EBADOP, "%s of %d bytes with a signature of %d", what, len(command), len(signature))
 	}
 	return nil
 }

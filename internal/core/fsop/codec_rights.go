@@ -6,7 +6,7 @@ import (
 	"bfsd/internal/base/msgpack"
 )
 
-// From RulesACL on an encoded operation may have two more parts. Earlier rules must refuse them,
+// From LevelACL on an encoded operation may have two more parts. Earlier rules must refuse them,
 // and a decoder skips unknown fields of a struct. So each changes the first byte:
 //
 //   - Groups that the front end has looked up precede the operation: groupsMark, their number

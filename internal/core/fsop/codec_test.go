@@ -53,18 +53,18 @@ func sampleOps() []*Op {
 		&Resolve{Path: "/a/b"},
 	}
 	all = append(all, sampleLockArgs(h)...)
-	all = append(all, &SetPolicy{Order: []byte("order"), Signature: []byte("signature")}, &GetPolicy{}, &ListExports{},
-		&SetKey{Order: []byte("order"), Signature: []byte("signature")}, &GetKeys{},
-		&SetSettings{Order: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: sampleConfiguration}, &VoteRoom{Bytes: 1 << 33},
+	all = append(all, &SetPolicy{Command: []byte("order"), Signature: []byte("signature")}, &GetPolicy{}, &ListExports{},
+		&SetKey{Command: []byte("order"), Signature: []byte("signature")}, &GetKeys{},
+		&SetSettings{Command: []byte("order"), Signature: []byte("signature")}, &GetSettings{}, &VoteSettings{Configuration: sampleConfiguration}, &VoteRoom{Bytes: 1 << 33},
 		&Observe{Object: h, Entries: 4096, Begin: true},
-		&SetQuota{Order: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
-		&SetDirQuota{Order: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
-		&SetHeld{Order: []byte("order"), Signature: []byte("signature")}, &SurveyQuotas{Path: "/a", From: 2, Alone: true}, &FindQuota{Dir: h},
-		&RenewHandles{Order: []byte("order"), Signature: []byte("signature")}, &CheckHandles{}, &ListRestoreNotes{From: 2},
-		&SetSnapshots{Order: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
+		&SetQuota{Command: []byte("order"), Signature: []byte("signature")}, &GetQuota{From: 1000},
+		&SetDirQuota{Command: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
+		&SetHeld{Command: []byte("order"), Signature: []byte("signature")}, &SurveyQuotas{Path: "/a", From: 2, Alone: true}, &FindQuota{Dir: h},
+		&RenewHandles{Command: []byte("order"), Signature: []byte("signature")}, &CheckHandles{}, &ListRestoreNotes{From: 2},
+		&SetSnapshots{Command: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
-		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreOrder{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
+		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreCommand{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
 		&GetXattr{h, "tag"}, &ListXattrs{h}, &SetXattr{h, XattrCreate, "tag", []byte("blue")}, &RemoveXattr{h, "tag"},
@@ -74,7 +74,7 @@ func sampleOps() []*Op {
 		&SetAttr{Object: h, Set: SetAttrs{ACL: new(sampleACL), DefaultACL: new(ACL)}},
 		&Create{Dir: h, Name: "masked", Set: SetAttrs{Mode: set.Mode, Umask: 0o22}},
 		&Fill{h, true, 4096, "name", true},
-		&SetHistory{AppendValue(nil, &HistoryOrder{3, HistorySettings{true, 1 << 20, 30}}), []byte("signature")}, &GetHistory{}, &ReadHistory{1, 2, 3, 4},
+		&SetAuditLog{AppendValue(nil, &AuditLogCommand{3, AuditLogSettings{true, 1 << 20, 30}}), []byte("signature")}, &GetAuditLog{}, &ReadAuditLog{1, 2, 3, 4},
 		&ListMany{[]Cursor{{Ino: 2, Slot: 3}}}, &ListLocks{[2]uint64{1, 2}}, &SumUsage{2})
 	ops := make([]*Op, 0, len(all))
 	for _, a := range all {
@@ -132,7 +132,7 @@ func sampleResults() map[Kind]Result {
 		},
 		KindVoteSettings: &VoteSettingsResult{Version: 1, Taken: true},
 		KindVoteRoom:     &VoteRoomResult{Room: 1 << 32},
-		KindObserve:      &ObserveResult{Facts: []byte{1, 2}, Whole: true, Rules: 2, Seed: Seed{3}, Policy: &Policy{Version: 1, Exports: []Export{{Path: "/", Dir: 1}}}},
+		KindObserve:      &ObserveResult{Facts: []byte{1, 2}, Whole: true, FeatureLevel: 2, Seed: Seed{3}, Policy: &Policy{Version: 1, Exports: []Export{{Path: "/", Dir: 1}}}},
 		KindSetQuota:     &SetQuotaResult{Head: Head{ENOTSYNC}, Version: 3},
 		KindGetQuota: &GetQuotaResult{
 			Version: 3, On: true, Counted: 7, Last: 9, MaxBytes: 1 << 30, MaxFiles: 1000, More: true, Users: []Owner{{UserQuota{1000, Unlimited, 5}, 300, 4}},
@@ -144,7 +144,7 @@ func sampleResults() map[Kind]Result {
 		},
 		KindCommandSnapshots: &CommandSnapshotsResult{Head: Head{ENOTDIR}, Failed: "/a", Live: true},
 		KindDescribeSnapshots: &DescribeSnapshotsResult{
-			Directory: ".old", Order: RestoreOrder{"monday", "/a", "/b", "undo", false}, Progress: RestoreProgress{RestorePlacing, 1, 2, 3, 4, 5}, Waiting: true, Free: 6,
+			Directory: ".old", Command: RestoreCommand{"monday", "/a", "/b", "undo", false}, Progress: RestoreProgress{RestorePlacing, 1, 2, 3, 4, 5}, Waiting: true, Free: 6,
 		},
 		KindDiffSnapshots: &DiffSnapshotsResult{
 			Names: []ChangedName{{Dir: 1, Name: "a", After: FileRef{2, TypeRegular, 1}}}, Files: []ChangedFile{{FileRef{3, TypeRegular, 0}, true}}, Cursor: Cursor{Ino: 3}, Done: true,
@@ -169,9 +169,9 @@ func sampleResults() map[Kind]Result {
 	})
 	samples[KindFill] = samples[KindObserve]
 	record := Record{300, 200, Renamed, TypeRegular, 1000, "192.0.2.1", 2, 3, 4, "a", "b"}
-	samples[KindSetHistory] = &SetHistoryResult{Head{ENOTSYNC}}
-	samples[KindGetHistory] = &GetHistoryResult{Head{}, HistoryHead{1, HistorySettings{true, 2, 3}, "operator", 4, 5, 6, 7, 8}, 9, 10, 11, []HistorySource{{100, "desk", true, 1, 2}}}
-	samples[KindReadHistory] = &ReadHistoryResult{Head{}, []HistoryChunk{{100, string(record.Append(nil))}}, true, 100, 1}
+	samples[KindSetAuditLog] = &SetAuditLogResult{Head{ENOTSYNC}}
+	samples[KindGetAuditLog] = &GetAuditLogResult{Head{}, AuditLogHead{1, AuditLogSettings{true, 2, 3}, "operator", 4, 5, 6, 7, 8}, 9, 10, 11, []AuditLogSource{{100, "desk", true, 1, 2}}}
+	samples[KindReadAuditLog] = &ReadAuditLogResult{Head{}, []AuditLogChunk{{100, string(record.Append(nil))}}, true, 100, 1}
 	samples[KindListMany] = &ListManyResult{Lists: []ListNamesResult{*samples[KindListNames].(*ListNamesResult)}}
 	samples[KindSumUsage] = &SumUsageResult{Head{}, []UsageSum{{UsageKey{2, 1000}, Usage{3, 4096, 192}}}, []UsageDir{{2, 1, "monday"}}, 4, 5, true}
 	samples[KindSetDirQuota] = &SetDirQuotaResult{Head{ENOTDIR}, 3, 1}

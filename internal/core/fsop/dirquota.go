@@ -1,7 +1,7 @@
 package fsop
 
-// RulesDirQuotas is the version from which any directory can have a quota.
-const RulesDirQuotas Rules = 9
+// LevelDirQuotas is the version from which any directory can have a quota.
+const LevelDirQuotas FeatureLevel = 9
 
 const (
 	// DirQuotasMax bounds the directories with a quota, including those that have it by EachBytes or
@@ -15,23 +15,23 @@ const (
 	// DirQuotasListedMax bounds the directories in one answer.
 	DirQuotasListedMax = 256
 
-	dirQuotaOrderMax = DirQuotasOrderedMax * (PathMax + 64)
+	dirQuotaCommandMax = DirQuotasOrderedMax * (PathMax + 64)
 )
 
 // SetDirQuota changes quotas of directories. Limits apply at once to what has been counted, and
-// Upkeep counts the rest. A QuotaOrder with Off ends them all.
+// Upkeep counts the rest. A QuotaCommand with Off ends them all.
 type SetDirQuota struct {
-	Order     []byte // an encoded DirQuotaOrder
-	Signature []byte // of an operator, on DirQuotaOrderDomain and then Order
+	Command   []byte // an encoded DirQuotaCommand
+	Signature []byte // of an operator, on DirQuotaCommandDomain and then Order
 }
 
-// DirQuotaOrderDomain precedes the order in the signed message, so that the signature is valid for
+// DirQuotaCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const DirQuotaOrderDomain = "bfsd/dirquota/1 "
+const DirQuotaCommandDomain = "bfsd/dirquota/1 "
 
-// DirQuotaOrder is what an operator signs. It is executed whole or not at all, and never twice.
-type DirQuotaOrder struct {
-	Replaces uint64 // the version before, of all quotas: QuotaOrder has the same
+// DirQuotaCommand is what an operator signs. It is executed whole or not at all, and never twice.
+type DirQuotaCommand struct {
+	Replaces uint64 // the version before, of all quotas: QuotaCommand has the same
 	Dirs     []DirQuota
 }
 

@@ -17,21 +17,21 @@ func TestNearlyFullBeginsAtNineTenthsOfAnyLimit(t *testing.T) {
 }
 
 func TestTheLargestOrderOfQuotasFitsAndCountsAsWork(t *testing.T) {
-	order := DirQuotaOrder{Replaces: Unlimited}
+	command := DirQuotaCommand{Replaces: Unlimited}
 	for range DirQuotasOrderedMax {
-		order.Dirs = append(order.Dirs, DirQuota{strings.Repeat("/", PathMax), Unlimited, Unlimited, Unlimited, Unlimited})
+		command.Dirs = append(command.Dirs, DirQuota{strings.Repeat("/", PathMax), Unlimited, Unlimited, Unlimited, Unlimited})
 	}
-	for _, args := range []Args{&SetDirQuota{Order: AppendValue(nil, &order)}, &ListDirQuotas{Path: order.Dirs[0].Path}} {
+	for _, args := range []Args{&SetDirQuota{Command: AppendValue(nil, &command)}, &ListDirQuotas{Path: command.Dirs[0].Path}} {
 		op := &Op{Args: args}
 		if err := CheckOp(op); err != nil {
 			t.Fatal(err)
 		}
-		before, now := EncodedWork(EncodeOp(op), RulesDirQuotas-1), EncodedWork(EncodeOp(op), RulesDirQuotas)
+		before, now := EncodedWork(EncodeOp(op), LevelDirQuotas-1), EncodedWork(EncodeOp(op), LevelDirQuotas)
 		if before != 0 || now != IOMax {
 			t.Errorf("%T counts as %d bytes, and by earlier rules as %d", args, now, before)
 		}
 	}
-	for _, args := range []Args{&SetDirQuota{Order: make([]byte, dirQuotaOrderMax+1)}, &ListDirQuotas{Path: order.Dirs[0].Path + "/"}} {
+	for _, args := range []Args{&SetDirQuota{Command: make([]byte, dirQuotaCommandMax+1)}, &ListDirQuotas{Path: command.Dirs[0].Path + "/"}} {
 		if CheckOp(&Op{Args: args}) == nil {
 			t.Errorf("%T has no bound", args)
 		}

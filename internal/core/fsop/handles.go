@@ -1,25 +1,25 @@
 package fsop
 
-// RulesRenewal is the version from which RenewHandles and CheckHandles exist. Caches are not
+// LevelRenewal is the version from which RenewHandles and CheckHandles exist. Caches are not
 // concerned: they get records with the generations in force, and a renewal recalls everything.
-const RulesRenewal Rules = 11
+const LevelRenewal FeatureLevel = 11
 
 // RenewHandles gives every object but the root directory another handle, also in snapshots, and
-// releases all locks. It is for files from RulesFirst, whose handles follow from the public seed.
+// releases all locks. It is for files from LevelFirst, whose handles follow from the public seed.
 // A state executes it once, so a replayed order does no harm.
 type RenewHandles struct {
-	Order     []byte // an encoded RenewalOrder
-	Signature []byte // of an operator, on RenewalOrderDomain and then Order
+	Command   []byte // an encoded RenewalCommand
+	Signature []byte // of an operator, on RenewalCommandDomain and then Order
 }
 
-// RenewalOrderDomain precedes the order in the signed message, so that the signature is valid for
+// RenewalCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const RenewalOrderDomain = "bfsd/handles/1 "
+const RenewalCommandDomain = "bfsd/handles/1 "
 
-const renewalOrderMax = 128
+const renewalCommandMax = 128
 
-// RenewalOrder is what an operator signs.
-type RenewalOrder struct {
+// RenewalCommand is what an operator signs.
+type RenewalCommand struct {
 	Key []byte // as many random bytes as a Seed has. The state has no secret of its own to rely on
 }
 

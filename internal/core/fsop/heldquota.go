@@ -1,6 +1,6 @@
 package fsop
 
-// RulesHeld is the version from which
+// LevelHeld is the version from which
 //
 //   - each directory's quota has a sum of what only snapshots hold of it, which counts towards the
 //     quota in the last part of the file system. That is on in a new state; SetHeld turns it on in others,
@@ -11,25 +11,25 @@ package fsop
 //   - SurveyQuotas and FindQuota exist.
 //
 // Caches are not concerned.
-const RulesHeld Rules = 10
+const LevelHeld FeatureLevel = 10
 
 // SparedPart is the fraction of the file system in which snapshots count towards quotas.
 const SparedPart = 8
 
 // SetHeld decides whether snapshots count towards the quotas of directories.
 type SetHeld struct {
-	Order     []byte // an encoded HeldOrder
-	Signature []byte // of an operator, on HeldOrderDomain and then Order
+	Command   []byte // an encoded HeldCommand
+	Signature []byte // of an operator, on HeldCommandDomain and then Order
 }
 
-// HeldOrderDomain precedes the order in the signed message, so that the signature is valid for nothing else.
-const HeldOrderDomain = "bfsd/heldquota/1 "
+// HeldCommandDomain precedes the order in the signed message, so that the signature is valid for nothing else.
+const HeldCommandDomain = "bfsd/heldquota/1 "
 
-const heldOrderMax = 32
+const heldCommandMax = 32
 
-// HeldOrder is what an operator signs.
-type HeldOrder struct {
-	Replaces uint64 // as in DirQuotaOrder
+// HeldCommand is what an operator signs.
+type HeldCommand struct {
+	Replaces uint64 // as in DirQuotaCommand
 	Counts   bool
 }
 

@@ -33,9 +33,9 @@ const (
 	SizeMax = 1<<63 - 1
 )
 
-// RulesNarrowNumbers is the version from which new snapshots, and the directories .snapshot of new
+// LevelNarrowNumbers is the version from which new snapshots, and the directories .snapshot of new
 // directories, have inode numbers below 2^53. Caches are not concerned: they know no snapshots.
-const RulesNarrowNumbers Rules = 9
+const LevelNarrowNumbers FeatureLevel = 9
 
 // InoBits is the width of an inode number.
 const InoBits = 48

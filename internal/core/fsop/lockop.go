@@ -21,7 +21,7 @@ const (
 
 // LockClient identifies a client machine, together with Op.Machine. The name alone is not enough
 // because anybody can claim it, nor is the address, which several machines may share. A client with
-// a lease keeps its name at a new address (RulesFences).
+// a lease keeps its name at a new address (LevelFences).
 type LockClient struct {
 	Name string // the machine's name for itself
 	Via  string // the front end, if the machine's address has a meaning only there, such as 127.0.0.1; else ""
@@ -83,7 +83,7 @@ type LockTest struct {
 }
 
 // LockCancel cancels a Lock that waits. EAGAIN if it was granted meanwhile: the owner has the lock,
-// and must unlock it. By the rules before RulesAccess, EAGAIN if no Lock waits.
+// and must unlock it. By the rules before LevelAccess, EAGAIN if no Lock waits.
 type LockCancel struct {
 	Object    Handle
 	Owner     LockOwner
@@ -323,7 +323,7 @@ func (a *LockAnswer) check() *OpError {
 const (
 	// LockExpiry is how long a client may be silent by the first rules.
 	LockExpiry = Time(3600e9)
-	// LockSilence is how long it may be silent from RulesLocks on. An NFS version 3 client need not
+	// LockSilence is how long it may be silent from LevelLocks on. An NFS version 3 client need not
 	// say anything while it holds a lock, and its firewall may block calls to it, so an hour of
 	// silence means little.
 	LockSilence = 24 * LockExpiry

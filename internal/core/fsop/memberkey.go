@@ -25,25 +25,25 @@ type MemberKeys func(member FrontEnd) (MemberKey, bool)
 // SetKey replaces the key of a member of the cluster. It takes effect with the operations that are
 // ordered after it.
 type SetKey struct {
-	Order     []byte // an encoded KeyOrder
-	Signature []byte // of an operator, on KeyOrderDomain and then Order
+	Command   []byte // an encoded KeyCommand
+	Signature []byte // of an operator, on KeyCommandDomain and then Order
 }
 
-// KeyOrder is what an operator signs. It names the version of the table that it replaces, so it
+// KeyCommand is what an operator signs. It names the version of the table that it replaces, so it
 // cannot be executed twice. The signature says for which cluster it is (see Config.Signed).
-type KeyOrder struct {
+type KeyCommand struct {
 	Replaces uint64 // the version of the table before
 	Member   FrontEnd
 	Number   uint32 // of the key: higher than those of the member's earlier keys
 	Key      []byte
 }
 
-// KeyOrderDomain precedes the order in the signed message, so that the signature is valid for
+// KeyCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const KeyOrderDomain = "bfsd/member-key/1 "
+const KeyCommandDomain = "bfsd/member-key/1 "
 
-// EncodeKeyOrder returns the encoding of an order.
-func EncodeKeyOrder(o *KeyOrder) []byte { return AppendValue(nil, o) }
+// EncodeKeyCommand returns the encoding of an order.
+func EncodeKeyCommand(o *KeyCommand) []byte { return AppendValue(nil, o) }
 
 // SetKeyResult answers SetKey: EPERM if no operator signed the order, ENOTSYNC if it does not
 // replace the version in force, EINVAL if the key is invalid or its number not higher than before,
@@ -71,4 +71,4 @@ func (*SetKey) Kind() Kind { return KindSetKey }
 // Kind implements Args.
 func (*GetKeys) Kind() Kind { return KindGetKeys }
 
-const keyOrderMax = MemberKeyMax + 64 // bytes
+const keyCommandMax = MemberKeyMax + 64 // bytes

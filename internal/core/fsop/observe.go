@@ -1,6 +1,6 @@
 package fsop
 
-// Fill reads an object for a Copy (fsstate/copy.go): its attributes, and its extended attributes if
+// Fill reads an object for a Copy (fsstate/cache.go): its attributes, and its extended attributes if
 // they are small. The result is an ObserveResult. It names the export root of each inode, so no answer
 // of the Copy depends on the directories above.
 type Fill struct {
@@ -51,10 +51,10 @@ func AsFill(args Args) (a Fill, alone bool) {
 // ObserveResult answers Fill and Observe.
 type ObserveResult struct {
 	Head
-	Facts []byte // see layout/effects.go
-	Whole bool   // the object is a directory, and Facts has all its entries
-	Rules Rules  // with Begin, like the following fields
-	Seed  Seed
+	Facts        []byte       // see layout/effects.go
+	Whole        bool         // the object is a directory, and Facts has all its entries
+	FeatureLevel FeatureLevel // with Begin, like the following fields
+	Seed         Seed
 	// Policy is the export policy; nil if there is none.
 	Policy *Policy
 }
@@ -68,9 +68,9 @@ type Relative struct {
 	Ino, Parent uint64
 }
 
-// CopyMayAnswer reports whether Answer answers operations like this one, given a copy that knows
+// CacheMayAnswer reports whether Answer answers operations like this one, given a copy that knows
 // enough.
-func (op *Op) CopyMayAnswer() bool {
+func (op *Op) CacheMayAnswer() bool {
 	switch op.Args.(type) {
 	case *GetAttr, *Access, *ReadLink, *Read, *Lookup, *ReadDir, *GetXattr, *ListXattrs, *GetACL:
 		return op.Arrival == nil

@@ -75,9 +75,9 @@ const (
 	KindChangeLedger
 	KindGetACL
 	KindFill
-	KindSetHistory
-	KindGetHistory
-	KindReadHistory
+	KindSetAuditLog
+	KindGetAuditLog
+	KindReadAuditLog
 	KindListMany
 	KindListLocks
 	KindSumUsage

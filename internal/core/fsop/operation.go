@@ -5,7 +5,7 @@ package fsop
 type operation struct {
 	name    string
 	effect  effect
-	since   Rules // the first rules that have this kind
+	since   FeatureLevel // the first rules that have this kind
 	args    func() Args
 	result  func(Status) Result
 	objects func(Args) objects
@@ -24,7 +24,7 @@ const (
 )
 
 // from marks an operation as introduced by later rules.
-func from(since Rules, o operation) operation {
+func from(since FeatureLevel, o operation) operation {
 	o.since = since
 	return o
 }
@@ -149,11 +149,11 @@ func PastHandle(args Args) *Handle {
 
 // InForce reports whether a feature level has an operation. Until it does, newer releases must
 // answer like the older ones in the group, which do not know it.
-func InForce(rules Rules, op *Op) bool {
-	if rules < RulesACL && (op.Cred.LookedUp || rightsOf(op.Args) != nil) {
+func InForce(level FeatureLevel, op *Op) bool {
+	if level < LevelACL && (op.Cred.LookedUp || rightsOf(op.Args) != nil) {
 		return false
 	}
-	return op.Args.Kind().operation().since <= rules
+	return op.Args.Kind().operation().since <= level
 }
 
 // WritesFiles reports whether an operation may change files or directories, not only locks or

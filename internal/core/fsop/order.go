@@ -6,12 +6,12 @@ import (
 	"bfsd/internal/core/chain"
 )
 
-// RulesOrder is the version from which an Arrival may have an Order. A Write stays all or nothing,
-// so caches are not concerned, as with RulesRevoked.
-const RulesOrder Rules = 9
+// LevelOrder is the version from which an Arrival may have an Order. A Write stays all or nothing,
+// so caches are not concerned, as with LevelRevoked.
+const LevelOrder FeatureLevel = 9
 
-// RulesSorted is the version from which an Order may be Sorted. Caches are not concerned.
-const RulesSorted Rules = 10
+// LevelSorted is the version from which an Order may be Sorted. Caches are not concerned.
+const LevelSorted FeatureLevel = 10
 
 // Clients cut their data into equal WRITEs, usually of a multiple of SwappedPages, and may swap
 // neighbours. Linux also sends two distant parts of a large file at once, when fsync meets the

@@ -7,7 +7,7 @@ const FirstRescuer FrontEnd = 100_000
 
 // spent reports whether a number, which no operator has now, may be that of a former one.
 //
-// Before RulesRevoked, Removed did not get the operators that a file dropped. So each number up to
+// Before LevelRevoked, Removed did not get the operators that a file dropped. So each number up to
 // Highest counts, except those of later rescues, which must choose without knowing Highest.
 func spent(s *Settings, id FrontEnd) bool {
 	return slices.Contains(s.Removed, id) || (id <= s.Highest && id < FirstRescuer)

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// RulesClosed is the version from which
+// LevelClosed is the version from which
 //
 //   - an export that a signed command leaves without machines is for OwnHost, not for everybody,
 //   - Op.Machine may have the mark of MarkOwnHost.
 //
 // A stored export without machines still admits everybody. The replicas hold this version back until
 // an operator has replaced those (exports.Undecided).
-const RulesClosed Rules = 11
+const LevelClosed FeatureLevel = 11
 
 // Loopback is the address that stands for a front end's own host. An export that admits it admits
 // that host at any of its addresses.

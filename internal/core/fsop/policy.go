@@ -38,7 +38,7 @@ type Export struct {
 	AnonUID   uint32     // the user that replaces squashed ones
 	AnonGID   uint32     // the group that replaces squashed ones
 	FrontEnds []FrontEnd // that may use it; empty: all
-	Machines  []string   // the networks that may use it, in netip.Prefix notation; empty: all, but see RulesClosed
+	Machines  []string   // the networks that may use it, in netip.Prefix notation; empty: all, but see LevelClosed
 }
 
 // Squash says which credentials are replaced.

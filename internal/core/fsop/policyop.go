@@ -3,24 +3,24 @@ package fsop
 // SetPolicy replaces the export policy. It takes effect with the operations that are ordered after
 // it.
 type SetPolicy struct {
-	Order     []byte // an encoded PolicyOrder
-	Signature []byte // of an operator, on PolicyOrderDomain and then Order
+	Command   []byte // an encoded PolicyCommand
+	Signature []byte // of an operator, on PolicyCommandDomain and then Order
 }
 
-// PolicyOrder is what an operator signs. It names the version that it replaces, so it cannot be
+// PolicyCommand is what an operator signs. It names the version that it replaces, so it cannot be
 // executed twice. The signature says for which cluster it is (see Config.Signed).
-type PolicyOrder struct {
+type PolicyCommand struct {
 	Replaces uint64   // the Policy.Version before
 	Exports  []Export // only their Path counts, not their Dir
 }
 
-// PolicyOrderDomain precedes the order in the signed message, so that the signature is valid for
+// PolicyCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const PolicyOrderDomain = "bfsd/export-policy/1 "
+const PolicyCommandDomain = "bfsd/export-policy/1 "
 
-// EncodePolicyOrder returns the encoding of an order, or an error if Execute would refuse it in any
+// EncodePolicyCommand returns the encoding of an order, or an error if Execute would refuse it in any
 // state.
-func EncodePolicyOrder(o *PolicyOrder) ([]byte, error) {
+func EncodePolicyCommand(o *PolicyCommand) ([]byte, error) {
 	p := Policy{Exports: o.Exports}
 	if _, err := CheckPolicy(&p); err != nil {
 		return nil, refuse(EINVAL, "export policy: %v", err)

@@ -9,18 +9,18 @@ const (
 	Unlimited = ^uint64(0)
 
 	// QuotaUsersMax bounds the users in one command, and in one answer.
-	QuotaUsersMax = 1000
-	quotaOrderMax = 32 * QuotaUsersMax
+	QuotaUsersMax   = 1000
+	quotaCommandMax = 32 * QuotaUsersMax
 )
 
 // SetQuota changes quotas. It takes effect with the operations that are ordered after it.
 type SetQuota struct {
-	Order     []byte // an encoded QuotaOrder
-	Signature []byte // of an operator, on QuotaOrderDomain and then Order
+	Command   []byte // an encoded QuotaCommand
+	Signature []byte // of an operator, on QuotaCommandDomain and then Order
 }
 
-// QuotaOrder is what an operator signs. Like a PolicyOrder it cannot be executed twice.
-type QuotaOrder struct {
+// QuotaCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice.
+type QuotaCommand struct {
 	Replaces uint64 // the version before
 	Off      bool   // there are no quotas any more, and nothing is counted; the lists must be empty
 	Users    []UserQuota
@@ -41,12 +41,12 @@ type ExportQuota struct {
 	MaxFiles uint64
 }
 
-// QuotaOrderDomain precedes the order in the signed message, so that the signature is valid for
+// QuotaCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const QuotaOrderDomain = "bfsd/quota/1 "
+const QuotaCommandDomain = "bfsd/quota/1 "
 
-// EncodeQuotaOrder returns the encoding of an order.
-func EncodeQuotaOrder(o *QuotaOrder) []byte { return AppendValue(nil, o) }
+// EncodeQuotaCommand returns the encoding of an order.
+func EncodeQuotaCommand(o *QuotaCommand) []byte { return AppendValue(nil, o) }
 
 // SetQuotaResult answers SetQuota: EPERM if no operator signed the order, ENOTSYNC if it does not
 // replace the version in force, EFBIG if it has too many quotas, EINVAL if it has any and ends

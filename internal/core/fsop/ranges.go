@@ -18,8 +18,8 @@ type SeekResult struct {
 	EOF    bool // Offset is the size of the file
 }
 
-// RulesReserve is the version from which Allocate reserves space. Before, it only checks for it.
-const RulesReserve Rules = 5
+// LevelReserve is the version from which Allocate reserves space. Before, it only checks for it.
+const LevelReserve FeatureLevel = 5
 
 // Allocate makes a file reach to the end of a range, and reserves space for the holes in the range.
 // Seek still finds them. It may take several steps (Op.Rest).

@@ -1,6 +1,6 @@
 package fsop
 
-// RulesReplace is the version from which replacing a file, by a rename or in place, is not refused
+// LevelReplace is the version from which replacing a file, by a rename or in place, is not refused
 // halfway for lack of space:
 //
 //   - a rename that replaces a file needs no space and no quota, even if the client has first
@@ -9,5 +9,5 @@ package fsop
 //   - a large file cannot use up the margin in which truncated files grow back, and a truncated
 //     file can grow back above a quota (inodes/regrow.go).
 //
-// Caches are not concerned, as with RulesRevoked.
-const RulesReplace Rules = 9
+// Caches are not concerned, as with LevelRevoked.
+const LevelReplace FeatureLevel = 9

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// RulesSignedMembers is the version from which a cluster.toml changes no member while the cluster
+// LevelSignedMembers is the version from which a cluster.toml changes no member while the cluster
 // has an operator, except that the file of a rescue replaces the operators. Caches are not
-// concerned, as with RulesRevoked.
-const RulesSignedMembers Rules = 11
+// concerned, as with LevelRevoked.
+const LevelSignedMembers FeatureLevel = 11
 
 // A rescue cannot be signed, because the keys are lost. So its file must differ from every file
 // that lies around: its only operator, the heir, has a number that no client has had, and a name
@@ -44,8 +44,8 @@ func IsFreshHeir(m *Member, now Time) bool {
 }
 
 // IgnoresFiles reports whether only signed commands and rescues change the members. s may be nil.
-func (s *Settings) IgnoresFiles(r Rules) bool {
-	return r >= RulesSignedMembers && s != nil && slices.ContainsFunc(s.Members, func(m Member) bool { return m.Operator })
+func (s *Settings) IgnoresFiles(r FeatureLevel) bool {
+	return r >= LevelSignedMembers && s != nil && slices.ContainsFunc(s.Members, func(m Member) bool { return m.Operator })
 }
 
 // Heir returns the operator that a file appoints; nil unless it is the file of a rescue that has

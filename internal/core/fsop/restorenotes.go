@@ -1,6 +1,6 @@
 package fsop
 
-// RulesToday is the version from which
+// LevelToday is the version from which
 //
 //   - a reader of a snapshot also needs today's permission (inodes/today.go), for which versions
 //     record what has become of their files (inodes/fate.go),
@@ -10,7 +10,7 @@ package fsop
 //   - all snapshots have narrow inode numbers (inodes/numbers.go).
 //
 // Caches are not concerned: they have nothing of snapshots.
-const RulesToday Rules = 11
+const LevelToday FeatureLevel = 11
 
 // ListRestoreNotes reads a bounded part of the notes of the last restore. It is for operators.
 type ListRestoreNotes struct {

@@ -61,7 +61,7 @@ type ReadResult struct {
 }
 
 // WriteResult answers Write. With ENOSPC or EDQUOT nothing is written, and Count says how many of
-// the first bytes would have fitted (RulesSpace).
+// the first bytes would have fitted (LevelSpace).
 type WriteResult struct {
 	Head
 	Wcc   Wcc

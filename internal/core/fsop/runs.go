@@ -2,9 +2,9 @@ package fsop
 
 import "encoding/binary"
 
-// RulesRuns is the version from which a call of a program's later run is never taken for a
+// LevelRuns is the version from which a call of a program's later run is never taken for a
 // retransmission. Caches are not concerned.
-const RulesRuns Rules = 11
+const LevelRuns FeatureLevel = 11
 
 // LaterRunThan reports whether one front end has seen both connections begin with the same call,
 // and the client finish the other one before this one began.

@@ -15,15 +15,15 @@ type Schedule struct {
 // ScheduleKeepsMax bounds the sum of Hourly, Daily and Weekly.
 const ScheduleKeepsMax = 128
 
-// RulesLongSchedule is the version from which the default schedule outlasts a long weekend. A state
+// LevelLongSchedule is the version from which the default schedule outlasts a long weekend. A state
 // that reaches it with exactly the earlier default gets the new one. Caches are not concerned.
-const RulesLongSchedule Rules = 11
+const LevelLongSchedule FeatureLevel = 11
 
 // DefaultSchedule returns the schedule of a new cluster. Replicas make their first state with it, so
 // it must never change for released rules.
-func (r Rules) DefaultSchedule() Schedule {
+func (r FeatureLevel) DefaultSchedule() Schedule {
 	switch {
-	case r >= RulesLongSchedule:
+	case r >= LevelLongSchedule:
 		return Schedule{Every: 3600, Hourly: 96, Daily: 7}
 	case r.KnowSnapshots():
 		return Schedule{Every: 3600, Hourly: 6, Daily: 2}

@@ -13,7 +13,7 @@ type Settings struct {
 	Version uint64        // the number of changes, from 1
 	Members []Member      // by number
 	Highest FrontEnd      // the highest number ever given: export policies and replies refer to numbers, so none is reused
-	Removed []FrontEnd    // by orders, after an order gave them a key, or as operators (RulesRevoked): no file restores them
+	Removed []FrontEnd    // by orders, after an order gave them a key, or as operators (LevelRevoked): no file restores them
 	Resized Resized       // which limits an order has set: it overrides the file
 	Taken   Configuration // cluster.toml as it was taken over last; once IgnoresFiles, only rescues change its members
 }

@@ -2,12 +2,12 @@ package fsop
 
 // SetSettings changes the settings. It takes effect with the operations that are ordered after it.
 type SetSettings struct {
-	Order     []byte // an encoded SettingsOrder
-	Signature []byte // of an operator, on SettingsOrderDomain and then Order
+	Command   []byte // an encoded SettingsCommand
+	Signature []byte // of an operator, on SettingsCommandDomain and then Order
 }
 
-// SettingsOrder is what an operator signs. Like a PolicyOrder it cannot be executed twice.
-type SettingsOrder struct {
+// SettingsCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice.
+type SettingsCommand struct {
 	Replaces  uint64     // the Settings.Version before
 	MaxBytes  uint64     // 0: as before
 	MaxInodes uint64     // 0: as before
@@ -15,12 +15,12 @@ type SettingsOrder struct {
 	Remove    []FrontEnd // refused from then on
 }
 
-// SettingsOrderDomain precedes the order in the signed message, so that the signature is valid for
+// SettingsCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const SettingsOrderDomain = "bfsd/settings/1 "
+const SettingsCommandDomain = "bfsd/settings/1 "
 
-// EncodeSettingsOrder returns the encoding of an order.
-func EncodeSettingsOrder(o *SettingsOrder) []byte { return AppendValue(nil, o) }
+// EncodeSettingsCommand returns the encoding of an order.
+func EncodeSettingsCommand(o *SettingsCommand) []byte { return AppendValue(nil, o) }
 
 // SetSettingsResult answers SetSettings:
 //   - EPERM: no operator signed the order

@@ -6,18 +6,18 @@ type CommandSnapshots struct {
 	Signature []byte // of an operator, on SnapshotCommandDomain and then Command
 }
 
-// SnapshotCommand is what an operator signs. It shares its versions with SnapshotOrder. The first
+// SnapshotCommand is what an operator signs. It shares its versions with SnapshotSetCommand. The first
 // field after Replaces that is set counts.
 type SnapshotCommand struct {
 	Replaces  uint64
 	Keep      string // a snapshot that the schedule must not delete
 	Directory string // the new name of SnapshotDir
 	Cancel    bool   // the restore stops where it is
-	Restore   *RestoreOrder
+	Restore   *RestoreCommand
 }
 
-// RestoreOrder makes the live files at a path what they were in a snapshot (package restore).
-type RestoreOrder struct {
+// RestoreCommand makes the live files at a path what they were in a snapshot (package restore).
+type RestoreCommand struct {
 	Snapshot string
 	// Path is absolute, without "." and ".."; symbolic links are not followed. The snapshot must
 	// have it, unless the order undoes the last restore.
@@ -55,7 +55,7 @@ type DescribeSnapshots struct{}
 type DescribeSnapshotsResult struct {
 	Head
 	Directory string
-	Order     RestoreOrder // of the last restore; the zero value if there was none
+	Command   RestoreCommand // of the last restore; the zero value if there was none
 	Progress  RestoreProgress
 	Waiting   bool   // the restore goes on when there is more space
 	TooLarge  bool   // with Waiting: the live files alone would exceed the size, or the number of files
@@ -68,9 +68,9 @@ func (*CommandSnapshots) Kind() Kind { return KindCommandSnapshots }
 // Kind implements Args.
 func (*DescribeSnapshots) Kind() Kind { return KindDescribeSnapshots }
 
-// RulesRestoreChanges is the version from which a restore visits only what has changed since its
+// LevelRestoreChanges is the version from which a restore visits only what has changed since its
 // snapshot, and brings a replaced file back at once. Caches are not concerned.
-const RulesRestoreChanges Rules = 10
+const LevelRestoreChanges FeatureLevel = 10
 
 // RestoreState says how far a restore is.
 type RestoreState uint8

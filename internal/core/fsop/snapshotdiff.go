@@ -57,12 +57,12 @@ type ListNames struct {
 const NoNames = 1<<63 - 1
 
 // OwnAttr is the ListNames.Slot that asks for Parent, and for one entry with the inode's Mtime
-// and Ctime. Before RulesOwnAttr it is answered like NoNames.
+// and Ctime. Before LevelOwnAttr it is answered like NoNames.
 const OwnAttr = NoNames + 1
 
-// RulesOwnAttr is the version from which ListNames knows OwnAttr. With it, a follower of the audit
+// LevelOwnAttr is the version from which ListNames knows OwnAttr. With it, a follower of the audit
 // log sees the changes that share an earlier record. Caches are not concerned: they do not answer it.
-const RulesOwnAttr Rules = 9
+const LevelOwnAttr FeatureLevel = 9
 
 // ListNamesResult answers ListNames: ENOENT if the snapshot does not exist, ESTALE if the inode
 // does not.

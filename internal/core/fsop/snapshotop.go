@@ -9,27 +9,27 @@ import (
 // SetSnapshots takes or deletes snapshots, or changes their schedule. Nothing else deletes a
 // snapshot before its time.
 type SetSnapshots struct {
-	Order     []byte // an encoded SnapshotOrder
-	Signature []byte // of an operator, on SnapshotOrderDomain and then Order
+	Command   []byte // an encoded SnapshotSetCommand
+	Signature []byte // of an operator, on SnapshotSetCommandDomain and then Order
 }
 
-// SnapshotOrder is what an operator signs. Like a PolicyOrder it cannot be executed twice. It has
+// SnapshotSetCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice. It has
 // all its effects or none.
-type SnapshotOrder struct {
+type SnapshotSetCommand struct {
 	Replaces uint64    // the version before
 	Delete   []string  // names
 	Create   string    // a name, or ""
 	Schedule *Schedule // nil: as before. Snapshots that a new one does not keep go with its first snapshot
 }
 
-// SnapshotOrderDomain precedes the order in the signed message, so that the signature is valid for
+// SnapshotSetCommandDomain precedes the order in the signed message, so that the signature is valid for
 // nothing else.
-const SnapshotOrderDomain = "bfsd/snapshots/1 "
+const SnapshotSetCommandDomain = "bfsd/snapshots/1 "
 
-const snapshotOrderMax = LayersMax * (SnapshotNameMax + 4)
+const snapshotSetCommandMax = LayersMax * (SnapshotNameMax + 4)
 
-// EncodeSnapshotOrder returns the encoding of an order.
-func EncodeSnapshotOrder(o *SnapshotOrder) []byte { return AppendValue(nil, o) }
+// EncodeSnapshotSetCommand returns the encoding of an order.
+func EncodeSnapshotSetCommand(o *SnapshotSetCommand) []byte { return AppendValue(nil, o) }
 
 // SetSnapshotsResult answers SetSnapshots:
 //   - EPERM: no operator signed the order

@@ -34,7 +34,7 @@ const (
 	EAGAIN     // another owner's lock conflicts; of an operation on files: see Op.Rest
 	EDEADLK    // waiting for the lock would deadlock
 	ENOLCK     // the lock table is full
-	ENOTHELD   // a fenced operation: its owner holds no lock on the file. Also see RulesLostLocks
+	ENOTHELD   // a fenced operation: its owner holds no lock on the file. Also see LevelLostLocks
 	ENODATA    // there is no such extended attribute
 	E2BIG      // the value of an extended attribute is too large
 	ENXIO      // Seek finds nothing

@@ -108,7 +108,7 @@ type SetAttrs struct {
 	Atime SetTime
 	Mtime SetTime
 
-	// These need RulesACL, and are encoded apart (codec_rights.go).
+	// These need LevelACL, and are encoded apart (codec_rights.go).
 	Umask      uint32 `codec:"-"` // limits the mode of a new file, unless a default list does
 	ACL        *ACL   `codec:"-"` // also sets the permission bits of the mode; "" removes the list
 	DefaultACL *ACL   `codec:"-"`
@@ -120,7 +120,7 @@ type Cred struct {
 	GID  uint32
 	GIDs []uint32 // supplementary groups, 16 at most unless LookedUp
 
-	// LookedUp says that GIDs are the front end's word, which needs RulesACL. Claimed then has the
+	// LookedUp says that GIDs are the front end's word, which needs LevelACL. Claimed then has the
 	// groups of the call, which only serve to recognize its retransmission.
 	LookedUp bool     `codec:"-"`
 	Claimed  []uint32 `codec:"-"`

@@ -12,14 +12,14 @@ func (op *Op) Work() int {
 }
 
 // heavy is the kinds that work knows, with the rules from which replicas count them.
-var heavy = [KindEnd]Rules{
-	KindCopyRange: RulesXattrs, KindDeallocate: RulesReach, KindUpkeep: RulesReach,
-	KindRead: RulesReach, KindReadDir: RulesReach, KindObserve: RulesReach, KindFill: RulesFill,
-	KindFindRemoved: RulesReach, KindKeepRemoved: RulesReach,
-	KindDiffSnapshots: RulesReach, KindWeighSnapshots: RulesReach, KindListNames: RulesReach,
-	KindReadHistory: RulesHistory, KindListMany: RulesHistory, KindListLocks: RulesHistory,
-	KindSumUsage: RulesSpace, KindSetDirQuota: RulesDirQuotas, KindListDirQuotas: RulesDirQuotas,
-	KindSurveyQuotas: RulesHeld,
+var heavy = [KindEnd]FeatureLevel{
+	KindCopyRange: LevelXattrs, KindDeallocate: LevelReach, KindUpkeep: LevelReach,
+	KindRead: LevelReach, KindReadDir: LevelReach, KindObserve: LevelReach, KindFill: LevelFill,
+	KindFindRemoved: LevelReach, KindKeepRemoved: LevelReach,
+	KindDiffSnapshots: LevelReach, KindWeighSnapshots: LevelReach, KindListNames: LevelReach,
+	KindReadAuditLog: LevelAuditLog, KindListMany: LevelAuditLog, KindListLocks: LevelAuditLog,
+	KindSumUsage: LevelSpace, KindSetDirQuota: LevelDirQuotas, KindListDirQuotas: LevelDirQuotas,
+	KindSurveyQuotas: LevelHeld,
 }
 
 // work counts a full step through scattered inodes like the largest Write.
@@ -37,7 +37,7 @@ func work(args Args) int {
 		return len(a.Objects) * (IOMax / RemovedMax)
 	case *ReadDir, *Observe, *Fill, *ListNames: // most directories are small
 		return IOMax / 4
-	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadHistory, *ListMany, *ListLocks, *SumUsage,
+	case *Upkeep, *DiffSnapshots, *WeighSnapshots, *ReadAuditLog, *ListMany, *ListLocks, *SumUsage,
 		*SetDirQuota, *ListDirQuotas, *SurveyQuotas:
 		return IOMax
 	}
@@ -46,8 +46,8 @@ func work(args Args) int {
 
 // EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
 // none. It depends on the rules, because batches were cut by those of their time.
-func EncodedWork(b []byte, rules Rules) int {
-	if bundle, ok := CutBundle(b); ok && rules >= RulesBundles {
+func EncodedWork(b []byte, level FeatureLevel) int {
+	if bundle, ok := CutBundle(b); ok && level >= LevelBundles {
 		return bundle.work()
 	}
 	if kind, ok := peekKind(b); ok && heavy[kind] == 0 { // replicas ask this of every request
@@ -55,7 +55,7 @@ func EncodedWork(b []byte, rules Rules) int {
 	}
 	_, b = splitArrival(b)
 	op, err := DecodeOp(b)
-	if err != nil || !InForce(rules, op) || rules < heavy[op.Args.Kind()] {
+	if err != nil || !InForce(level, op) || level < heavy[op.Args.Kind()] {
 		return 0
 	}
 	return work(op.Args)

@@ -9,7 +9,7 @@ import (
 func TestTheWorkOfACopyIsItsLength(t *testing.T) {
 	for length, want := range map[uint64]int{0: CopyMax, 100: 100, math.MaxInt64: CopyMax} {
 		op := AppendOp(AppendArrival(nil, &Arrival{}), &Op{Args: &CopyRange{Length: length}})
-		if got := EncodedWork(op, RulesXattrs); got != want {
+		if got := EncodedWork(op, LevelXattrs); got != want {
 			t.Errorf("a copy of %d bytes counts as %d, want %d", length, got, want)
 		}
 	}
@@ -22,7 +22,7 @@ func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
 		&FindRemoved{Objects: files}, &KeepRemoved{Objects: files}, &DiffSnapshots{}, &WeighSnapshots{},
 	} {
 		op := &Op{Args: args}
-		before, now := EncodedWork(EncodeOp(op), RulesReach-1), EncodedWork(EncodeOp(op), RulesReach)
+		before, now := EncodedWork(EncodeOp(op), LevelReach-1), EncodedWork(EncodeOp(op), LevelReach)
 		if before != 0 || now < IOMax/4 || now > IOMax || (op.Work() == 0) != args.Kind().ReadOnly() {
 			t.Errorf("%T counts as %d bytes, by earlier rules as %d, and for a front end as %d", args, now, before, op.Work())
 		}
@@ -43,7 +43,7 @@ func FuzzNoEncodingHidesWork(f *testing.F) {
 		if op, err := DecodeOp(rest); err == nil {
 			want = work(op.Args)
 		}
-		if got := EncodedWork(b, RulesNewest); got != want {
+		if got := EncodedWork(b, LevelNewest); got != want {
 			t.Errorf("it counts as %d bytes, and writes up to %d", got, want)
 		}
 	})

@@ -44,8 +44,8 @@ func shortestSurvival(s Schedule, begin, stretch, age, limit Time) Time {
 func TestTheWorstCaseIsThatOfTheRetention(t *testing.T) {
 	const begin = 20000 * Day
 	for _, s := range []Schedule{
-		RulesNewest.DefaultSchedule(),
-		RulesSnapshots.DefaultSchedule(),
+		LevelNewest.DefaultSchedule(),
+		LevelSnapshots.DefaultSchedule(),
 		{Every: 900, Hourly: 3, Daily: 2},
 		{Every: 5 * 3600, Hourly: 2, Daily: 3, Weekly: 2},
 		{Every: 86400, Hourly: 2, Daily: 4, Weekly: 3},

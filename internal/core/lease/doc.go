@@ -4,8 +4,8 @@
 // their proof. The package knows neither files nor how changes are ordered.
 //
 // A Grantor is a replica's side, and a Holder a client's. The Holder's Ledger orders what enters the
-// cache. All are deterministic: callers pass the time. The replica (replica/follow.go), the client
-// (replica/client/follow.go), the gateway (internal/client/cache) and the simulator share them.
+// cache. All are deterministic: callers pass the time. The replica (replica/leases.go), the client
+// (replica/client/leases.go), the gateway (internal/client/cache) and the simulator share them.
 package lease
 
 import "time"

@@ -55,7 +55,7 @@ func copied(count, used uint64) []byte {
 }
 
 func TestAGatewaysCopyCountsAsWritten(t *testing.T) {
-	fs := fsstate.New(fsstate.Config{Mode: 0o777, Rules: fsop.RulesNewest})
+	fs := fsstate.New(fsstate.Config{Mode: 0o777, FeatureLevel: fsop.LevelNewest})
 	do := func(args fsop.Args) fsop.Result { return fs.Apply(&fsop.Op{Args: args}, 1) }
 	root := do(&fsop.Resolve{}).(*fsop.LookupResult).Object
 	from := do(&fsop.Create{Dir: root, Name: "from"}).(*fsop.CreateResult).Object

@@ -72,7 +72,7 @@ func (h *History) Replica(in *config.Cluster, id int) *auth.Keyring {
 
 // Resize adds an epoch with n replicas.
 func (h *History) Resize(n int) *epoch.Link {
-	return h.change(func(o *epoch.Order) {
+	return h.change(func(o *epoch.Change) {
 		for len(o.Replicas) < n {
 			o.Replicas = append(o.Replicas, h.machine())
 		}
@@ -82,7 +82,7 @@ func (h *History) Resize(n int) *epoch.Link {
 
 // Replace adds an epoch in which a replica has another address.
 func (h *History) Replace(id int) *epoch.Link {
-	return h.change(func(o *epoch.Order) { o.Replicas[id] = h.machine() })
+	return h.change(func(o *epoch.Change) { o.Replicas[id] = h.machine() })
 }
 
 func (h *History) machine() epoch.Replica {
@@ -90,7 +90,7 @@ func (h *History) machine() epoch.Replica {
 	return epoch.Replica{Peer: fmt.Sprintf("127.0.0.1:%d", 7000+h.machines), New: true}
 }
 
-func (h *History) change(edit func(*epoch.Order)) *epoch.Link {
+func (h *History) change(edit func(*epoch.Change)) *epoch.Link {
 	now := h.In(len(h.Links))
 	o := new(epoch.Ledger).Draft(now, epoch.Operators(now.Clients)[0], now.Clients)
 	edit(o)

@@ -97,7 +97,7 @@ func (c *cluster) start(flags ...string) *cluster {
 		return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Peers != len(all)-1 })
 	})
 	c.wait()
-	isOpen := fsop.Rules(c.file().Rules) < fsop.RulesClosed // an earlier release has made it
+	isOpen := fsop.FeatureLevel(c.file().FeatureLevel) < fsop.LevelClosed // an earlier release has made it
 	if !isOpen && !netip.MustParseAddrPort(c.nfs).Addr().IsLoopback() {
 		c.Admit(c.dir, c.gateways()...)
 	}
@@ -123,7 +123,7 @@ func (c *cluster) gateways() (names []string) {
 }
 
 // keepGuests gives the operator's decision on the export policy of an earlier release, without which
-// the feature level does not reach fsop.RulesClosed. The site and its guests keep what they have.
+// the feature level does not reach fsop.LevelClosed. The site and its guests keep what they have.
 func (c *cluster) keepGuests() {
 	c.T.Helper()
 	var flags []string

@@ -33,7 +33,7 @@ import (
 type recorder struct {
 	*cluster
 	release string // the program of the replicas and the commands
-	level   fsop.Rules
+	level   fsop.FeatureLevel
 	root    nfs3.FH
 	client  *nfsclient.Client
 
@@ -62,7 +62,7 @@ func (k killedSample) record(t *testing.T) {
 	sample := t.TempDir()
 	r.dir, r.program = filepath.Join(sample, "data"), r.release
 	r.command("init", "--dir", r.dir, "--hosts", "127.0.0.1,127.0.0.1,127.0.0.1,127.0.0.1", "--max-bytes", fmt.Sprint(2<<20))
-	r.level = fsop.Rules(r.file().Rules)
+	r.level = fsop.FeatureLevel(r.file().FeatureLevel)
 	settings := kit.Read(t, r.config())
 	patient := viewChangeTimeout.ReplaceAllString(settings, "view_change_timeout_ms = 30000") // replica 0 stays the primary
 	kit.Write(t, r.config(), patient, 0o600)
@@ -134,13 +134,13 @@ func (r *recorder) logDisputedCalls(name string, uid uint32) position {
 	r.tryRights(dir, owner, guest)
 	r.tryLocks(dir)
 	r.writeInParallel(dir)
-	if r.level >= fsop.RulesQuotas {
+	if r.level >= fsop.LevelQuotas {
 		r.tryQuota(dir, uid, guest)
 	}
-	if r.level >= fsop.RulesRestore {
+	if r.level >= fsop.LevelRestore {
 		r.tryRestore(dir)
 	}
-	if r.level >= fsop.RulesDirQuotas {
+	if r.level >= fsop.LevelDirQuotas {
 		r.tryRestoredQuota(dir)
 	}
 	r.trySpace(dir)
@@ -194,10 +194,10 @@ func (r *recorder) tryRights(dir place, owner, guest *nfsclient.Client) {
 	file := r.create(owner, dir, "write-only", 0o622)
 	r.write(owner, file, 0, 100)
 	_, err := guest.Create(ctx, dir.fh, "write-only", nfs3.Unchecked, nfs3.Sattr{Size: new(uint64(0))})
-	r.note("create-again", file.path, err) // refused from fsop.RulesAccess on
+	r.note("create-again", file.path, err) // refused from fsop.LevelAccess on
 }
 
-// tryLocks locks a file twice for one process, which is two owners before fsop.RulesLocks, and
+// tryLocks locks a file twice for one process, which is two owners before fsop.LevelLocks, and
 // then for another process.
 func (r *recorder) tryLocks(dir place) {
 	file := r.create(r.client, dir, "locked", 0o666)
@@ -232,19 +232,19 @@ func (r *recorder) tryQuota(dir place, uid uint32, guest *nfsclient.Client) {
 	file := r.create(owner, team, "report", 0o644)
 	r.write(owner, file, 0, 64<<10)
 	limit := "--max-bytes"
-	if r.level < fsop.RulesDirQuotas {
+	if r.level < fsop.LevelDirQuotas {
 		limit = "--bytes"
 	}
 	r.command("quota", "set", "--user", fmt.Sprint(uid), limit, "32KiB", "--config", r.config())
 
 	r.create(owner, team, "owners", 0o644)
-	r.create(guest, team, "guests", 0o644) // refused before fsop.RulesSpace
+	r.create(guest, team, "guests", 0o644) // refused before fsop.LevelSpace
 	_, err := owner.SetAttr(r.T.Context(), file.fh, nfs3.Sattr{Size: new(uint64(0))}, nil)
 	r.note("truncate", file.path, err)
-	r.write(owner, file, 0, 64<<10) // refused or cut short before fsop.RulesReplace
+	r.write(owner, file, 0, 64<<10) // refused or cut short before fsop.LevelReplace
 }
 
-// tryRestore copies a file out of a private directory. The copy is private from fsop.RulesToday on.
+// tryRestore copies a file out of a private directory. The copy is private from fsop.LevelToday on.
 func (r *recorder) tryRestore(dir place) {
 	file := r.create(r.client, r.mkdir(r.client, dir, "private", 0o700), "letter", 0o644)
 	r.write(r.client, file, 0, 100)
@@ -253,7 +253,7 @@ func (r *recorder) tryRestore(dir place) {
 	r.note(callCreate, dir.path+"/copy", nil)
 }
 
-// tryRestoredQuota writes to a restored directory, which has its quota again from fsop.RulesHeld on.
+// tryRestoredQuota writes to a restored directory, which has its quota again from fsop.LevelHeld on.
 func (r *recorder) tryRestoredQuota(dir place) {
 	volume, snapshot := "/"+r.mkdir(r.client, dir, "volume", 0o777).path, dir.path+"-volume"
 	r.command("quota", "set", "--dir", volume, "--max-bytes", "32KiB", "--config", r.config())
@@ -267,7 +267,7 @@ func (r *recorder) tryRestoredQuota(dir place) {
 	r.write(user, r.create(user, place{back.Object, volume[1:]}, "large", 0o644), 0, 64<<10)
 }
 
-// trySpace fills the file system, which has a reserve from fsop.RulesData on, and makes room again.
+// trySpace fills the file system, which has a reserve from fsop.LevelData on, and makes room again.
 func (r *recorder) trySpace(dir place) {
 	const step = 48 << 10
 	ctx := r.T.Context()

@@ -99,7 +99,7 @@ func TestAnUpgradeClosesAGatewayAndKeepsItsMounts(t *testing.T) {
 		}
 	}
 	goOn()
-	const held = uint32(fsop.RulesClosed - 1)
+	const held = uint32(fsop.LevelClosed - 1)
 	if levels := c.inForce(); levels != [4]uint32{held, held, held, held} {
 		t.Fatalf("without a decision, the feature levels are %v", levels)
 	}

@@ -42,7 +42,7 @@ func (w *World) Ledger() *epoch.Ledger {
 }
 
 // Propose stores the plan that edit makes of the present replicas.
-func (w *World) Propose(edit func(*epoch.Order)) {
+func (w *World) Propose(edit func(*epoch.Change)) {
 	w.T.Helper()
 	by, signer := epoch.Operators(w.Cluster.Clients)[0], w.signer()
 	w.Await(func() error { // a new cluster first votes on its settings
@@ -56,7 +56,7 @@ func (w *World) Propose(edit func(*epoch.Order)) {
 // Plan proposes the next replicas, and waits for the offers of those that run.
 func (w *World) Plan(next ...*Replica) {
 	w.T.Helper()
-	w.Propose(func(plan *epoch.Order) {
+	w.Propose(func(plan *epoch.Change) {
 		plan.Replicas = append(plan.Replicas, make([]epoch.Replica, len(next))...)[:len(next)]
 		for i, r := range next {
 			if !slices.Contains(w.Replicas, r) {
@@ -84,18 +84,18 @@ func (w *World) AwaitOffers(of ...*Replica) {
 // Order carries out the plan, and waits until those of its replicas that run are in its epoch.
 func (w *World) Order(next ...*Replica) {
 	w.T.Helper()
-	var order *epoch.Order
+	var change *epoch.Change
 	w.Await(func() (err error) { // a late offer makes the order out of date
-		if order, err = w.Ledger().Next(); err != nil {
+		if change, err = w.Ledger().Next(); err != nil {
 			return err
 		}
-		return fsclient.ApplyEpochs(w.Context(), w.Operator(), &epoch.Command{Order: order.Sign(w.signer())})
+		return fsclient.ApplyEpochs(w.Context(), w.Operator(), &epoch.Command{Change: change.Sign(w.signer())})
 	})
 	w.Replicas = slices.Clone(next)
 	w.Await(func() error {
 		for _, r := range next {
-			if n := r.Node(); r.Running() && (n == nil || n.Cluster().Epoch.Number != order.Epoch) {
-				return fmt.Errorf("%s does not enter epoch %d", r.Name, order.Epoch)
+			if n := r.Node(); r.Running() && (n == nil || n.Cluster().Epoch.Number != change.Epoch) {
+				return fmt.Errorf("%s does not enter epoch %d", r.Name, change.Epoch)
 			}
 		}
 		return nil

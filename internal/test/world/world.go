@@ -163,7 +163,7 @@ func (w *World) generate() (err error) {
 	}
 	first := plan.Options(config.DefaultLimits())
 	if o.Service != nil {
-		first.Rules, first.Exports = 0, nil
+		first.FeatureLevel, first.Exports = 0, nil
 	}
 	w.Cluster, w.Identities, err = config.Generate(first)
 	return err

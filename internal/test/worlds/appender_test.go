@@ -35,7 +35,7 @@ const (
 // newAppender connects as files.Open does, whose network only its own tests can replace.
 func (t *team) newAppender() *appender {
 	w := t.w
-	backend := fsclient.Follow(w.Client("user"), fsop.FrontEnd(w.Identity("user").Principal.ID))
+	backend := fsclient.Cached(w.Client("user"), fsop.FrontEnd(w.Identity("user").Principal.ID))
 	files, err := billyfs.New(w.Context(), w.T.Context(), backend, w.layout.home, "appender", slog.New(slog.DiscardHandler))
 	w.Must(err)
 	w.T.Cleanup(func() { _ = files.Close() }) // it holds no lock

@@ -19,25 +19,25 @@ import (
 // stubbornService keeps a feature level, as the release that has no later one does.
 type stubbornService struct {
 	*fsservice.Service
-	level fsop.Rules
+	level fsop.FeatureLevel
 }
 
 func (s stubbornService) Propose(now int64) []byte {
 	choice := binary.BigEndian.AppendUint64(nil, uint64(now))
-	if s.Rules() < uint32(s.level) {
+	if s.FeatureLevel() < uint32(s.level) {
 		return binary.BigEndian.AppendUint32(choice, uint32(s.level))
 	}
 	return choice
 }
 
-func (s stubbornService) ReadyRules() uint32        { return uint32(s.level) }
+func (s stubbornService) ReadyLevel() uint32        { return uint32(s.level) }
 func (stubbornService) StaysBelowFloor([]byte) bool { return false }
 
 // oldCluster begins at the first feature level. The replicas that stubborn names raise it only to level.
-func oldCluster(replicas int, level fsop.Rules, stubborn func(*world.Replica) bool) world.Options {
+func oldCluster(replicas int, level fsop.FeatureLevel, stubborn func(*world.Replica) bool) world.Options {
 	return world.Options{
 		Replicas: replicas, Empty: true, Even: true, Gateways: []string{"a"},
-		Cluster: func(c *config.Cluster) { c.Rules, c.Exports = 0, nil },
+		Cluster: func(c *config.Cluster) { c.FeatureLevel, c.Exports = 0, nil },
 		Node: func(r *world.Replica, o *replica.Options) {
 			if stubborn(r) {
 				o.Service = stubbornService{o.Service.(*fsservice.Service), level}
@@ -46,8 +46,8 @@ func oldCluster(replicas int, level fsop.Rules, stubborn func(*world.Replica) bo
 	}
 }
 
-func levelOf(r *world.Replica) fsop.Rules {
-	return fsop.Rules(r.Service().(replica.RuledService).Rules())
+func levelOf(r *world.Replica) fsop.FeatureLevel {
+	return fsop.FeatureLevel(r.Service().(replica.RuledService).FeatureLevel())
 }
 
 func blamedTheLevel(w *world.World) bool {
@@ -63,13 +63,13 @@ func blamedTheLevel(w *world.World) bool {
 func TestFaultyPrimariesCannotKeepAClusterBelowTheFloor(t *testing.T) {
 	for _, test := range []struct {
 		f     int
-		level fsop.Rules
-	}{{1, fsop.RulesFirst}, {1, fsop.RulesOldest - 1}, {2, fsop.RulesOldest - 1}} {
+		level fsop.FeatureLevel
+	}{{1, fsop.LevelFirst}, {1, fsop.LevelOldest - 1}, {2, fsop.LevelOldest - 1}} {
 		t.Run(fmt.Sprintf("f=%d,level=%d", test.f, test.level), func(t *testing.T) {
 			o := oldCluster(3*test.f+1, test.level, func(r *world.Replica) bool { return int(r.ID) < test.f })
 			world.Run(t, o, func(t *testing.T, w *world.World) {
 				began, correct := time.Now(), w.Replicas[test.f]
-				w.Until("the floor", func() bool { return levelOf(correct) >= fsop.RulesOldest })
+				w.Until("the floor", func() bool { return levelOf(correct) >= fsop.LevelOldest })
 				if took := time.Since(began); took > 2*time.Second {
 					t.Errorf("the level rose after %v", took)
 				}
@@ -87,8 +87,8 @@ func TestFaultyPrimariesCannotKeepAClusterBelowTheFloor(t *testing.T) {
 // The batches in an earlier release's log have no raise either, and their primary is correct.
 func TestAStoredLogCostsNoPrimaryItsOffice(t *testing.T) {
 	upgraded := false
-	o := oldCluster(4, fsop.RulesOldest-1, func(*world.Replica) bool { return !upgraded })
-	o.Cluster = func(c *config.Cluster) { c.Rules, c.Exports, c.Optimisations.EarlyPropose = 0, nil, false }
+	o := oldCluster(4, fsop.LevelOldest-1, func(*world.Replica) bool { return !upgraded })
+	o.Cluster = func(c *config.Cluster) { c.FeatureLevel, c.Exports, c.Optimisations.EarlyPropose = 0, nil, false }
 	world.Run(t, o, func(t *testing.T, w *world.World) {
 		user := w.Client("user")
 		for range 5 {
@@ -103,7 +103,7 @@ func TestAStoredLogCostsNoPrimaryItsOffice(t *testing.T) {
 		w.Stop()
 		upgraded = true
 		w.Start()
-		w.Until("the floor", func() bool { return levelOf(w.Replicas[1]) >= fsop.RulesOldest })
+		w.Until("the floor", func() bool { return levelOf(w.Replicas[1]) >= fsop.LevelOldest })
 		if now := awaitView(w); now != view || blamedTheLevel(w) {
 			t.Errorf("view %d has become %d; the level is a reason: %t", view, now, blamedTheLevel(w))
 		}

@@ -38,7 +38,7 @@ func (f advisedFile) Fd() uintptr {
 
 func TestPagesLeaveTheKernelsCacheAfterTheVoteHasLeft(t *testing.T) {
 	disk := &advisedDisk{FS: vfs.NewMem()}
-	s, err := store.Open(store.Options{Dir: "store", Durability: store.Disk, FS: disk, Rules: 1})
+	s, err := store.Open(store.Options{Dir: "store", Durability: store.Disk, FS: disk, FeatureLevel: 1})
 	kit.Must(t, err)
 	defer s.Close()
 	kit.Must(t, s.Serve(), s.Require(1))

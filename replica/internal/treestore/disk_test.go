@@ -36,7 +36,7 @@ func (alone) Mend(tree.Key, tree.Digest, error) ([]byte, bool) { return nil, fal
 // start opens a store as a replica does.
 func start(t testing.TB, disk vfs.FS, dir string, memory uint64) *replica {
 	t.Helper()
-	s, err := store.Open(store.Options{Dir: dir, FS: disk, Durability: store.Disk, Rules: 1})
+	s, err := store.Open(store.Options{Dir: dir, FS: disk, Durability: store.Disk, FeatureLevel: 1})
 	kit.Must(t, err)
 	kit.Must(t, s.Serve(), s.Require(1), s.Settle())
 	s.KeepVersions()

@@ -20,9 +20,9 @@ type Keeper struct {
 	pages *tree.PageCache
 	step  int // bytes of changes that may be in memory alone
 
-	// RulesOf returns the version of the rules in a part of a state, 0 if it has none. The store is told before it gets that part, because it
+	// LevelOf returns the version of the rules in a part of a state, 0 if it has none. The store is told before it gets that part, because it
 	// decides by them where pages go.
-	RulesOf func(*tree.Snapshot) uint32
+	LevelOf func(*tree.Snapshot) uint32
 
 	stored  *tree.Snapshot // nil: not known, so the next write replaces everything
 	mixed   bool           // stored is no checkpoint
@@ -197,10 +197,10 @@ func (k *Keeper) writeStep(s *tree.Snapshot) error {
 }
 
 func (k *Keeper) require(s *tree.Snapshot) error {
-	if k.RulesOf == nil {
+	if k.LevelOf == nil {
 		return nil
 	}
-	if err := k.store.Require(k.RulesOf(s)); err != nil {
+	if err := k.store.Require(k.LevelOf(s)); err != nil {
 		return WriteError{err}
 	}
 	return nil

@@ -193,12 +193,12 @@ func TestWouldAcceptForetellsWhatAClientDoes(t *testing.T) {
 		for _, operator := range []bool{false, true} {
 			chain := epoch.Begin(outdated(*h.In(0), replicas, operator))
 			_, does := chain.Extend(link)
-			if said := follow.WouldAccept(follow.Knows(chain), &link.Order); !errors.Is(said, errors.Unwrap(does)) {
+			if said := follow.WouldAccept(follow.Knows(chain), &link.Change); !errors.Is(said, errors.Unwrap(does)) {
 				t.Errorf("%d unknown replicas, unknown operator %v: foretold %v, got %v", replicas, operator, said, does)
 			}
 		}
 	}
-	if err := follow.WouldAccept("", &link.Order); !errors.Is(err, epoch.ErrUntrusted) {
+	if err := follow.WouldAccept("", &link.Change); !errors.Is(err, epoch.ErrUntrusted) {
 		t.Errorf("got %v, want ErrUntrusted", err)
 	}
 }

@@ -147,7 +147,7 @@ func readAnswer(lines *bufio.Scanner, chain *epoch.Chain, step func()) (links []
 			return links, err
 		}
 		if next == chain {
-			return links, fmt.Errorf("it repeats the change to epoch %d", l.Order.Epoch)
+			return links, fmt.Errorf("it repeats the change to epoch %d", l.Change.Epoch)
 		}
 		chain, links = next, append(links, l)
 		step()

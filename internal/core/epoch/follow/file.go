@@ -35,10 +35,10 @@ func parse(text []byte, cluster auth.ClusterID) (stored, error) {
 		if err != nil {
 			return links, damaged(fmt.Errorf("line %d: %w", number, err))
 		}
-		if l.Order.Cluster != cluster {
-			return links, fmt.Errorf("it is of cluster %v, and cluster.toml of %v: give each cluster its own directory", l.Order.Cluster, cluster)
+		if l.Change.Cluster != cluster {
+			return links, fmt.Errorf("it is of cluster %v, and cluster.toml of %v: give each cluster its own directory", l.Change.Cluster, cluster)
 		}
-		links[l.Order.Epoch] = l
+		links[l.Change.Epoch] = l
 	}
 	return links, nil
 }
@@ -106,10 +106,10 @@ func store(path string, chain *epoch.Chain) error {
 	}
 	found := len(links)
 	for _, l := range chain.Links() {
-		if other := links[l.Order.Epoch]; other != nil && other.Begins() != l.Begins() {
-			return fmt.Errorf("%s: %w", path, damaged(fmt.Errorf("it has another change to epoch %d", l.Order.Epoch)))
+		if other := links[l.Change.Epoch]; other != nil && other.Begins() != l.Begins() {
+			return fmt.Errorf("%s: %w", path, damaged(fmt.Errorf("it has another change to epoch %d", l.Change.Epoch)))
 		}
-		links[l.Order.Epoch] = l
+		links[l.Change.Epoch] = l
 	}
 	if len(links) == found {
 		return syncName(path)

@@ -62,8 +62,8 @@ func TestASharedChainIsAlwaysWholeAndNeverShrinks(t *testing.T) {
 			for _, l := range h.Links[:8-i] {
 				err := k.Adopt(l)
 				text, _ := os.ReadFile(path)
-				if n := bytes.Count(text, []byte("\n")); err != nil || uint64(n) < l.Order.Epoch || !bytes.Equal(text, lines(h.Links[:n]...)) {
-					t.Errorf("after link %d the file has %d lines: %v", l.Order.Epoch, n, err)
+				if n := bytes.Count(text, []byte("\n")); err != nil || uint64(n) < l.Change.Epoch || !bytes.Equal(text, lines(h.Links[:n]...)) {
+					t.Errorf("after link %d the file has %d lines: %v", l.Change.Epoch, n, err)
 				}
 			}
 		})

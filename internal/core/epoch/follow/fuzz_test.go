@@ -26,7 +26,7 @@ func FuzzLines(f *testing.F) {
 		stored, _ := follow.Parse([]byte(text), file.ID)
 		chain, _ := follow.Extend(stored, epoch.Begin(file))
 		for _, l := range append(answered, chain.Links()...) {
-			if len(answered) > 3 || l.Begins() != h.In(int(l.Order.Epoch)).Epoch {
+			if len(answered) > 3 || l.Begins() != h.In(int(l.Change.Epoch)).Epoch {
 				t.Fatalf("it took %d links, and %+v", len(answered), l.Begins())
 			}
 		}
@@ -58,10 +58,10 @@ func FuzzKnows(f *testing.F) {
 	own := follow.Knows(epoch.Begin(h.In(0)))
 	f.Add("epochs/1 AAAAAAAA")
 	f.Fuzz(func(t *testing.T, knows string) {
-		if follow.WouldAccept(knows, &h.Links[0].Order) == nil {
+		if follow.WouldAccept(knows, &h.Links[0].Change) == nil {
 			t.Errorf("%q passes without the keys", knows)
 		}
-		if err := follow.WouldAccept(own+" "+knows, &h.Links[0].Order); err != nil {
+		if err := follow.WouldAccept(own+" "+knows, &h.Links[0].Change); err != nil {
 			t.Errorf("further words are not ignored: %v", err)
 		}
 	})

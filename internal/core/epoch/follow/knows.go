@@ -43,7 +43,7 @@ func Knows(chain *epoch.Chain) string {
 
 // WouldAccept says why a client with a PeerStats.Knows might refuse the link that a plan leads to:
 // an epoch.ErrUntrusted. nil means that it accepts the seals of any quorum.
-func WouldAccept(knows string, plan *epoch.Order) error {
+func WouldAccept(knows string, plan *epoch.Change) error {
 	words := strings.Fields(knows)
 	var unknown []int
 	for id, key := range plan.From {

@@ -96,9 +96,9 @@ func (k *Keeper) addresses() (all []string) {
 		all = append(all, k.file.Replicas[i].Peer)
 	}
 	for _, l := range k.Chain().Links() {
-		if l.Order.Epoch > k.file.Epoch.Number { // the file counts for its epoch, and replaces earlier ones
-			for i := range l.Order.Replicas {
-				all = append(all, l.Order.Replicas[i].Peer)
+		if l.Change.Epoch > k.file.Epoch.Number { // the file counts for its epoch, and replaces earlier ones
+			for i := range l.Change.Replicas {
+				all = append(all, l.Change.Replicas[i].Peer)
 			}
 		}
 	}
