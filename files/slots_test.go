@@ -8,8 +8,8 @@ import (
 
 	"github.com/go-git/go-billy/v5/util"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"

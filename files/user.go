@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 const (

@@ -1,12 +1,12 @@
 package fsstate
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/pieces"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Cache is a part of another process's file system: names, attributes, the contents of small files,

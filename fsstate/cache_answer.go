@@ -3,10 +3,10 @@ package fsstate
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/core/fsop"
 )
 
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.

@@ -1,9 +1,9 @@
 package fsstate
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // ContentsMax is the size of the largest file whose contents a Copy keeps. A small file takes one round to the replicas,

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"iter"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // A directory may be too large for an Observe. Programs that list it ask about each file next, so a

@@ -3,7 +3,7 @@ package fsstate
 import (
 	"bytes"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // AheadMax is the memory that readers of large files need, in bytes: it has room for several, each

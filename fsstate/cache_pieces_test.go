@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // largeCopied makes a file of n bytes, and a copy that knows its attributes. always lets the copy take everything.

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 )
 

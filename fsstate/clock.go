@@ -1,6 +1,6 @@
 package fsstate
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // Clock returns the clock of the order (PROTOCOL.md, "Time"). It is at least the agreed time of each
 // change in the state.

@@ -6,7 +6,7 @@
 // The package knows nothing of NFS, XDR, replicas or clocks, starts no goroutines and uses no
 // randomness. Time comes only from the caller, as agreed time.
 //
-// The state is one tree (internal/core/tree). Each table in it has one owner among the packages in
+// The state is one tree (internal/base/tree). Each table in it has one owner among the packages in
 // internal, which ARCHITECTURE.md draws. This package owns no keys: it holds the tables, leads each
 // operation to its own, and writes to the tree only to load a state or fill a [Copy].
 //

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"weak"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 var evicting = flag.Bool("evict", false, "evict every page after each operation, as make test-long does once")

@@ -1,10 +1,10 @@
 package fsstate
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Files from LevelFirst have handles that follow from the public seed. inodes/handles.go says how

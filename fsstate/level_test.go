@@ -5,8 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Under the first rules the superblock must have the bytes that commit ee8dc4c gives it, or roots would differ between releases

@@ -4,8 +4,8 @@ import (
 	"hash/crc32"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/lock"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 )
 

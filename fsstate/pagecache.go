@@ -2,7 +2,7 @@ package fsstate
 
 import (
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // PageStore has the pairs that Diff emitted, where the caller has stored them.

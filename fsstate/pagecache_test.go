@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // shelf has the pairs of stored states, with all values that each key had, the newest last.

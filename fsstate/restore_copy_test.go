@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // The snapshot comes between a story's two parts. The copy of /d/e is /open/old, unless the story names another.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/tier"
 )
 

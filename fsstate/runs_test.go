@@ -3,7 +3,7 @@ package fsstate
 import (
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Two equal calls make a directory. The second fails if it executes.

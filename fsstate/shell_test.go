@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // carol is in alice's group.

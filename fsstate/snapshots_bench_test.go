@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 const benchFiles = 2000

@@ -3,7 +3,7 @@ package nfs
 import (
 	"context"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/internal/explain"
 	"bfsd/nfs/internal/opcall"
 	"bfsd/nfs/rpc"

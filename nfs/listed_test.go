@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // guestClock is that of a virtual machine.

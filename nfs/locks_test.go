@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/nfs"
 	"bfsd/nfs/mount"

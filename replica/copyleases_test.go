@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/lease"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/lease"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )

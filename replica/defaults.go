@@ -1,11 +1,11 @@
 package replica
 
 import (
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/lease"
 	"bfsd/internal/core/optional"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"bfsd/internal/base/buffer"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
+	"bfsd/replica/epoch"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 	"bfsd/replica/wire/pagehash"

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/lease"
 	"bfsd/replica/auth/authtest"
+	"bfsd/replica/lease"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"

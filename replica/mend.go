@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica/internal/repair"
 	"bfsd/replica/store"
 	"bfsd/replica/wire"

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"sync"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/internal/origin"
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"

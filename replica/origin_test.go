@@ -16,8 +16,6 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/simnet"
@@ -25,6 +23,8 @@ import (
 	"bfsd/internal/test/world"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/store"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"

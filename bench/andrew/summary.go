@@ -7,7 +7,7 @@ import (
 	"bfsd/bench/internal/result"
 	"bfsd/internal/admin/bench/measure"
 	"bfsd/internal/admin/bench/workload"
-	"bfsd/internal/core/defence"
+	"bfsd/replica/defence"
 )
 
 type (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/core/defence"
+	"bfsd/replica/defence"
 )
 
 // traffic is what the front ends and the replicas exchange. It includes the prober's calls, and the

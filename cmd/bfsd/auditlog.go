@@ -16,11 +16,11 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/parse"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
-	"bfsd/internal/core/fsop"
 )
 
 type logCmd struct {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/audit"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 )
 

@@ -18,10 +18,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/simnet"

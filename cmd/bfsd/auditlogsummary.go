@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
-	"bfsd/internal/core/fsop"
 )
 
 // summary counts records for bfsd audit log --summary.

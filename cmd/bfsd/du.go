@@ -7,10 +7,10 @@ import (
 	"path"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/snapshots"
-	"bfsd/internal/core/fsop"
 )
 
 type duCmd struct {

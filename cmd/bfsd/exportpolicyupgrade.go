@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 )
 
 type exportPolicyUpgradeCmd struct {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strconv"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/audit"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/wire"
 )
 

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/server"
 	"bfsd/replica/config"
 )

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

@@ -15,8 +15,8 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/refusal"
 	"bfsd/internal/server/statuspage"
+	"bfsd/replica/refusal"
 )
 
 type mirrorCmd struct {

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/dump"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/server/spill"
 	"bfsd/internal/test/harness"

@@ -11,12 +11,12 @@ import (
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/client/audit"
-	"bfsd/internal/core/refusal"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
+	"bfsd/replica/refusal"
 )
 
 // copyOfDirectory returns a new directory with cluster.toml and the keys in some of the working

@@ -12,10 +12,10 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/voted"
 	"bfsd/replica"
 	"bfsd/replica/config"
 	"bfsd/replica/store"
+	"bfsd/replica/voted"
 )
 
 type setAsideCmd struct {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 )
 
 func scheduleAsJSON(s fsop.Schedule) map[string]uint32 {

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/admin/supervisor"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 )
 
 // networks returns --nfs-clients as the export policy has them.

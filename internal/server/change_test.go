@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

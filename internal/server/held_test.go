@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/client/nfsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

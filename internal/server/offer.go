@@ -8,8 +8,8 @@ import (
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

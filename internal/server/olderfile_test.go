@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

@@ -9,9 +9,9 @@ import (
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/transport"
 )
 

@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/server/callers"
 )
 

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/epoch"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 )
 
 func TestAGatewayIsThrottledAcrossEpochsUntilItIsReleased(t *testing.T) {

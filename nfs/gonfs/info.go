@@ -5,7 +5,7 @@ import (
 
 	gonfsfile "github.com/willscott/go-nfs/file"
 
-	"bfsd/internal/core/billyfs"
+	"bfsd/nfs/billyfs"
 )
 
 // modeBits are the permissions of POSIX. os.FileMode has those beyond rwxrwxrwx in other places.

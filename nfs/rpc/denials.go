@@ -3,7 +3,7 @@ package rpc
 import (
 	"errors"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 )
 
 // nfsProgram is the only program whose version users choose. Tools try those of the others in turn.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 )
 
 func TestADeniedCallCountsUnderItsReason(t *testing.T) {

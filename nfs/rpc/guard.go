@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"syscall"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 )
 
 // Guard decides whom the calls from a socket may name: AUTH_SYS itself proves nothing. A server

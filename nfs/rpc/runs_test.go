@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // joined returns a connection from a port, whose client has read the reply to its first call.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/internal/bufpool"
 	"bfsd/nfs/xdr"
 

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 )
 
 // TLS makes a server offer RPC with TLS (RFC 9289). Its functions are called concurrently.

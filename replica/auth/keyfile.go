@@ -14,8 +14,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/terminal"
-	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/wire"
 )
 

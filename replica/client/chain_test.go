@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/chain"
+	"bfsd/internal/base/chain"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/wire"
 )

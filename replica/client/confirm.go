@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 )
 
 // awaitLease implements lease.Client.Await.

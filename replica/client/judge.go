@@ -3,7 +3,7 @@ package client
 import (
 	"slices"
 
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // maxFile bounds the size of cluster.toml; 13 replicas and 1024 gateways need less than a quarter of it.

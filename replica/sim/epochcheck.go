@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"

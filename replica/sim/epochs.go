@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"

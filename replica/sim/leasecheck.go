@@ -4,14 +4,14 @@ import (
 	"math/bits"
 	"slices"
 
-	"bfsd/internal/core/lease"
 	"bfsd/replica/internal/invariant"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 
 // A stale answer from a cache needs a quorum of replicas that all count wrongly, and a client that
 // looks at the right moment. This file checks the step before that, for each replica by itself: one
-// that counts for an object has shown no later change of it (internal/core/lease/README.md).
+// that counts for an object has shown no later change of it (replica/lease/README.md).
 
 // changeLog has the committed changes of each object, in the order of the history.
 type changeLog struct {

@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/lease"
 	"bfsd/replica/client"
+	"bfsd/replica/lease"
 	"bfsd/replica/wire"
 )
 
 // Some clients of the key-value store follow the group: they answer reads from a cache
-// (internal/core/lease). The checkers treat these answers like those of replicas, and leasecheck.go checks
+// (replica/lease). The checkers treat these answers like those of replicas, and leasecheck.go checks
 // each replica that a cache relies on. The simulator runs one thing at a time, so the leases need no
 // mutex.
 

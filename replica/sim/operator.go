@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

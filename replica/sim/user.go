@@ -8,9 +8,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"bfsd/internal/core/chain"
-	"bfsd/internal/core/epoch"
+	"bfsd/internal/base/chain"
 	"bfsd/replica/client"
+	"bfsd/replica/epoch"
 	"bfsd/replica/internal/invariant"
 	"bfsd/replica/wire"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // private is a file system whose new files and directories only the owner can access. Pebble creates world-readable

@@ -11,7 +11,7 @@
 //
 // # Reasons
 //
-// A state transfer changes the stored tree in steps (internal/core/tree/converge.go,
+// A state transfer changes the stored tree in steps (internal/base/tree/converge.go,
 // replica/internal/treestore). The store always has one canonical tree, if need be a mixture of two
 // states. So a transfer needs no second copy, and continues for a newer state and after a restart:
 // it compares digests, as it does anyway. The price is that a replica which crashes after the first
@@ -20,7 +20,7 @@
 // (replica/wire/place.go), so sources need no table of digests.
 //
 // A transfer passes through, like a large read. Sources read rows of pages past their caches
-// (internal/core/tree/give.go), both sides hash several pages at a time, and the fetcher writes one step
+// (internal/base/tree/give.go), both sides hash several pages at a time, and the fetcher writes one step
 // while the next arrives.
 //
 // State transfer gives way to users at its sources (giving.go). While operations execute, each

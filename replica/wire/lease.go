@@ -1,7 +1,7 @@
 package wire
 
 // Renew is RENEW: a client with a cache asks a replica for a read lease with watches, and acknowledges
-// recalls (internal/core/lease/README.md).
+// recalls (replica/lease/README.md).
 type Renew struct {
 	Client  ClientID
 	Life    uint64 // requests with smaller numbers come from an earlier process with the client's key

@@ -8,7 +8,7 @@ import (
 	"bfsd/internal/admin/bench/compare"
 	"bfsd/internal/admin/bench/measure"
 	"bfsd/internal/admin/bench/workload"
-	"bfsd/internal/core/defence"
+	"bfsd/replica/defence"
 )
 
 // Total names the sum of all phases, in maps that have their times by name.

@@ -1,8 +1,8 @@
 package accounts
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // The book follows inodes as they come, change and go. The methods of Finder here need one of a Book.

@@ -3,8 +3,8 @@ package accounts
 import (
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // label is the pair of an inode in an account. From fsop.LevelHeld on, it outlives the inode for as

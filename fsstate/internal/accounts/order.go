@@ -3,8 +3,8 @@ package accounts
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Change is what an operator sets for a directory.

@@ -1,8 +1,8 @@
 package accounts
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Quota is the use and the limits of an export or another directory.

@@ -1,8 +1,8 @@
 package accounts
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // surveyedWaysMax bounds the directories that a page of a survey reads on the ways up.

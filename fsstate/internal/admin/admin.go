@@ -3,12 +3,12 @@ package admin
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/member"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/core/fsop"
 )
 
 // Tables are the tables of one state.

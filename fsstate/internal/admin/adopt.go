@@ -3,8 +3,8 @@ package admin
 import (
 	"fmt"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // rights is what another state takes over beside the files.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/core/fsop"
 )
 
 // SetPolicy executes fsop.SetPolicy.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/restore"
-	"bfsd/internal/core/fsop"
 )
 
 // NeedsUpkeep reports whether Upkeep would have work at a time.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // StepMax is how many chunks one Upkeep drops at most.

@@ -1,8 +1,8 @@
 package auditlog
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // Pending is what a change of files is about to alter. It reads only what the change reads, too.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/member"
-	"bfsd/internal/core/fsop"
 )
 
 // commandMax bounds the text of a command, so that its record fits into a chunk.

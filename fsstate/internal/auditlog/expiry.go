@@ -3,8 +3,8 @@ package auditlog
 import (
 	"cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // notice lets the records up to a day expire from a time on. Nobody can tell a wrong clock from an

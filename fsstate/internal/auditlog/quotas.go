@@ -3,8 +3,8 @@ package auditlog
 import (
 	"strconv"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // DirQuotaChange is a directory in a command about quotas, and which of its limits the log names.

@@ -3,8 +3,8 @@ package auditlog
 import (
 	"sort"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // ReadMax bounds the chunks of one answer.

@@ -7,10 +7,10 @@ package diff
 import (
 	"bytes"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // inspectedMax bounds the inodes and entries that one of these operations looks at, and so its result.

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 func TestADiffLooksOnlyAtWhatChanged(t *testing.T) {

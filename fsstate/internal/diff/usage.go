@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sort"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // summedMax bounds the records that one SumUsage reads, and so its result. It finishes its last

@@ -3,9 +3,9 @@ package diff
 import (
 	"sort"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // weighedMax bounds the keys that one WeighSnapshots looks at, and so its result.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // Before an operation is executed, the state determines which export its objects belong to, and

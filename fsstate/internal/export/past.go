@@ -1,10 +1,10 @@
 package export
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A reader of a snapshot needs the permissions of its time, also on the way down from the export of

@@ -3,10 +3,10 @@ package export
 import (
 	"fmt"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 func policyKey(part uint64) tree.Key { return tree.Key{Hi: layout.PolicyTag, Lo: part} }

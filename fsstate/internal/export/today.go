@@ -1,8 +1,8 @@
 package export
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // RightsToday returns those of MayRead and MayExec to an object in a snapshot that a user has not

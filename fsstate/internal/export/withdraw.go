@@ -1,8 +1,8 @@
 package export
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // MayBeListed reports whether some user of a front end may list and search a directory. Front ends

@@ -8,10 +8,10 @@ import (
 	"cmp"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Check verifies inodes, names, pages, quotas and snapshots. It takes 32 bytes of memory for each

@@ -5,10 +5,10 @@ import (
 	"runtime"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
-	"bfsd/internal/core/fsop"
 )
 
 // addFiles makes files of one byte.

@@ -1,10 +1,10 @@
 package fsck
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // removals verifies that the queues have exactly the removed files, and their sums. It returns how

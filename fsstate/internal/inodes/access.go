@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // The permission bits of one octal digit of the mode.
 const (

@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // Access control lists are part of an inode's record, not pairs of their own. So whoever has the
 // mode has them, too: a snapshot, a gateway's cache, a restore that is half done. A check of a

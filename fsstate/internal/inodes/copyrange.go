@@ -1,9 +1,9 @@
 package inodes
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A page's digest covers its key, so files share pages only in memory. A copy writes the source's

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // EntryHead is the number of bytes of an entry's value before the name: the inode number.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // SurveyQuotas answers fsop.SurveyQuotas.

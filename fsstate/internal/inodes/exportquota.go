@@ -3,10 +3,10 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // This is how feature levels before LevelDirQuotas count for exports. From then on exportQuotas is

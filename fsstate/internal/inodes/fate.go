@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"sort"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // From fsop.LevelToday on, a version records how its inode has lost its names. Today's permission

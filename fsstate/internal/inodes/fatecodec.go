@@ -3,7 +3,7 @@ package inodes
 import (
 	"encoding/binary"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // A fate is stored as numbers of variable length, because every read of a removed file decodes it.

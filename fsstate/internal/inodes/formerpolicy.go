@@ -3,9 +3,9 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Under returns the view with another policy.

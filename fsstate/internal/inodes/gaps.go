@@ -3,7 +3,7 @@ package inodes
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // A write that overtakes others at the end of a file leaves gaps, which they are about to fill

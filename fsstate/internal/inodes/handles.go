@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Under LevelFirst an inode's generation followed from the seed, which cluster.toml shows. A

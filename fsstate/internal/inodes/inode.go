@@ -3,7 +3,7 @@ package inodes
 import (
 	"encoding/binary"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Inode is a decoded inode. Its record is big-endian:

@@ -3,9 +3,9 @@ package inodes
 import (
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Every inode records the directories that its names are in. So its export is known, whatever

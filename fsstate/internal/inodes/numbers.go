@@ -1,9 +1,9 @@
 package inodes
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // An object in a snapshot, and a directory .snapshot, have the live inode number with a tag above

@@ -3,8 +3,8 @@ package inodes
 import (
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Partial says what a state has that is only a part of the file system: a gateway's cache.

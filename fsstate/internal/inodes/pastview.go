@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A view of a snapshot reads through the layers (snapshots.go). Queries run on it by the same code

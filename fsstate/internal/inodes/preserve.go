@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Every change to an inode's pairs first lets the snapshots keep what they share with it

@@ -3,9 +3,9 @@ package inodes
 import (
 	"cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A quota limits how many bytes and files a user may own, whoever writes them. Directories and

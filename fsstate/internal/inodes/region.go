@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Policy is a Policy in force, nil if the file system has none. It is immutable.

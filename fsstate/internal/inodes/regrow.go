@@ -3,9 +3,9 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Many programs save a file by truncating it and writing it anew. On a full file system the

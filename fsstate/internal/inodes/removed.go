@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"math"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A removed file (fsop/removed.go) keeps its record and its pairs where they are. View.Inode does

@@ -3,9 +3,9 @@ package inodes
 import (
 	"bytes"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // These changes bring back what a snapshot has, for package restore. n is the live inode, and old

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Salvage makes sound files of a tree that has lost pairs, as fsck does on a disk. lost reports

@@ -3,8 +3,8 @@ package inodes
 import (
 	"cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // SnapshotDirBits is the tag of a directory .snapshot in wide numbers (numbers.go).

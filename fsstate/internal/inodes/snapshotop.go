@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // MayTake checks whether an operator may take a snapshot with a valid name.
 func (s *snapshots) MayTake(name string) fsop.Status {

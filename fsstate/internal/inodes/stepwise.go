@@ -3,9 +3,9 @@ package inodes
 import (
 	"math"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // By the rules before LevelRestore, a truncation moves the pages that snapshots share to their

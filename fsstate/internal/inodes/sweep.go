@@ -3,9 +3,9 @@ package inodes
 import (
 	"bytes"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A sweep frees what a version holds although no snapshot can read it:

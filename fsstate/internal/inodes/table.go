@@ -3,10 +3,10 @@ package inodes
 import (
 	"crypto/sha256"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/accounts"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // State is what the files keep in memory beside the tree. It is comparable, and what it points to

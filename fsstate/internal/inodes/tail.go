@@ -3,8 +3,8 @@ package inodes
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // A truncation or a removal leaves the pages that snapshots share at their live keys, as the tail

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // From fsop.LevelToday on, an object of a snapshot is guarded by what has become of it:

@@ -1,6 +1,6 @@
 package inodes
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // HasChores reports whether FreeLayers or Tidy would have work at a time.
 func (v View) HasChores(now fsop.Time) bool {

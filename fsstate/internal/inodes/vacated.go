@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Linux replaces an open file with two calls. It renames the file to ".nfs…", and then the source to

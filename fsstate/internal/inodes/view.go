@@ -1,9 +1,9 @@
 package inodes
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // View is a state to read from, with its superblock.

@@ -6,9 +6,9 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // An extended attribute has the lowest index that was free when it was made, and these pairs of its

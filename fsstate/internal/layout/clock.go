@@ -3,7 +3,7 @@ package layout
 import (
 	"math"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // A state has two clocks, both driven by the agreed times of operations:

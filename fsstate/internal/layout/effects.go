@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // A Copy (fsstate/cache.go) of a part of the file system stays up to date because each operation

@@ -3,8 +3,8 @@ package layout
 import (
 	"encoding/binary"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // Notes are facts for a Copy that are no pairs of the state. They lie among the keys of an inode, so

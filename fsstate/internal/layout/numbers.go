@@ -3,7 +3,7 @@ package layout
 import (
 	"encoding/binary"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // AppendNumbers appends a record that consists of big-endian numbers.

@@ -1,6 +1,6 @@
 package layout
 
-import "bfsd/internal/core/tree"
+import "bfsd/internal/base/tree"
 
 // Ownership is how much a user owns, and may own. 0 means as much as EveryUser.
 type Ownership struct {

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // Range is the keys whose Hi lies from First to Last, and the package that alone changes them.

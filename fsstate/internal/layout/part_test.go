@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 func TestEachRangeOfKeysHasOneOwner(t *testing.T) {

@@ -1,8 +1,8 @@
 package layout
 
 import (
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // Removed files wait in four queues, by whether they were renewed and whether they take space. So

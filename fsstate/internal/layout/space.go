@@ -1,6 +1,6 @@
 package layout
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // reserveMax bounds the reserve, in bytes. On a small file system it is a 64th of the total.
 const reserveMax = 1 << 20

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // Super is the superblock: the counters and limits of the whole file system. Its record is

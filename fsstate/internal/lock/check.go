@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Check verifies the lock table: its counters, indexes and records agree, no two locks conflict,

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // TestCheckFindsInTheLockTable corrupts a sound table in every way that Check detects.

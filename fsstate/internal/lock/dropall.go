@@ -1,6 +1,6 @@
 package lock
 
-import "bfsd/internal/core/tree"
+import "bfsd/internal/base/tree"
 
 // DropAll removes the locks, requests and reservations on all files: RecordsMax at most. It is for
 // a renewal of handles, after which no client could release them.

@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // lockMarkMax bounds Holding.OH, and so the size of a LockHeldResult. Records with a longer one are

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // lockFilesMax bounds the cache of fileLocks. When it is full, it is cleared. The table itself

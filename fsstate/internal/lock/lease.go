@@ -3,8 +3,8 @@ package lock
 import (
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // From LevelLease on, clients of NFS version 4.1 have a lease: they call at least every LockLease,

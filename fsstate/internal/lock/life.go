@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // From LevelLocks on, a client in the table is one life of a machine, from one restart to the next,

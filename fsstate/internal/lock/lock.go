@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // Lockable reads the file to be locked. Permission to read or to write suffices: a lock presupposes

@@ -4,8 +4,8 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // NFS 3 cannot tell a client that its lock is gone, and its writes name no lock. So from

@@ -1,8 +1,8 @@
 package lock
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // From LevelLocks on, the address of the server that a process calls is part of the owner of its

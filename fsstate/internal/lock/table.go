@@ -1,9 +1,9 @@
 package lock
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Table changes locks. Its methods for operations take the time by the clock of locks

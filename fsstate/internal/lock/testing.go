@@ -1,6 +1,6 @@
 package lock
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // The tests of fsstate need full tables, and a look at all locks. No operation uses this file.
 

@@ -3,8 +3,8 @@ package member
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // ledgerPart is the first part of the ledger, which follows the settings.

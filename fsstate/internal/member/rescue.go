@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // voteWithoutMembers is VoteSettings for settings that ignore the members in files. Files that

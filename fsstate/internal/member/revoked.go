@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 	"errors"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // A cluster.toml has no version, so an old copy looks like an edit. From fsop.LevelRevoked on, the

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // settingsCommandMax is the maximum number of clients in one order.

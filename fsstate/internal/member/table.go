@@ -1,9 +1,9 @@
 package member
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Roster is what the table keeps in memory. It is comparable, and what it points to is immutable.

@@ -1,8 +1,8 @@
 package posix
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // modePerm has the bits of a mode that lists and umasks concern.

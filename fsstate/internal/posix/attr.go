@@ -3,8 +3,8 @@ package posix
 import (
 	"cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // GetAttr answers fsop.GetAttr.

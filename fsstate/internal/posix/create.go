@@ -1,8 +1,8 @@
 package posix
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // openDir reads the directory that an operation will change, and its attributes before the change.

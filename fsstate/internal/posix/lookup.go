@@ -1,8 +1,8 @@
 package posix
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // Lookup answers fsop.Lookup.

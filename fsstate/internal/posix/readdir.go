@@ -1,9 +1,9 @@
 package posix
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Cookies of "." and "..", which are not stored. The cookie of any other entry is its slot, from

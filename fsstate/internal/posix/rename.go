@@ -3,9 +3,9 @@ package posix
 import (
 	"cmp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // move is a Rename in progress. If both directories are the same, to points at from, so that there

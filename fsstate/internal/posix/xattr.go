@@ -3,8 +3,8 @@ package posix
 import (
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // GetXattr answers fsop.GetXattr.

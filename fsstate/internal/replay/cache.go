@@ -3,8 +3,8 @@ package replay
 import (
 	"bytes"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // Cache holds the answers to repeated calls. It keeps nothing in memory but the superblock's

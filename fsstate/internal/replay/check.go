@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Check verifies the reply table and the duplicate-request cache.

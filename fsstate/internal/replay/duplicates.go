@@ -6,9 +6,9 @@ import (
 	"hash/crc32"
 	"net/netip"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // The duplicate-request cache. An NFS client that loses its connection retransmits its calls with

@@ -3,9 +3,9 @@ package replay
 import (
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // The duplicate-request cache holds a machine's answers in two generations. When the newer one is

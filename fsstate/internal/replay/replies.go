@@ -3,9 +3,9 @@ package replay
 import (
 	"encoding/binary"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // The reply table holds the last reply to each slot of each client, for exactly-once execution

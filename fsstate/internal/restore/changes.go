@@ -1,10 +1,10 @@
 package restore
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Once the marks are complete (marks.go), a walk takes two passes through a directory that is the

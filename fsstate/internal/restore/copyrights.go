@@ -4,9 +4,9 @@ import (
 	"path"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // From fsop.LevelToday on, a copy at another path gets no reader whom its source keeps out, either

@@ -1,8 +1,8 @@
 package restore
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
-	"bfsd/internal/core/fsop"
 )
 
 // replaceDepthMax bounds the directories whose rights replaceAtOnce compares.

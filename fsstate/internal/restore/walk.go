@@ -1,9 +1,9 @@
 package restore
 
 import (
+	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/inodes"
 	"bfsd/fsstate/internal/layout"
-	"bfsd/internal/core/fsop"
 )
 
 // visit is a directory that a walk of a restore is in.

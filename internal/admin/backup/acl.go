@@ -3,7 +3,7 @@ package backup
 import (
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // modeWithoutACL returns the widest mode that, without the ACL, gives nobody more than the ACL did.

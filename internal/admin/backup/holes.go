@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // BusyBox's tar knows no format for sparse files. So a file's holes are written as zeros, with its

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kit"
 )
 

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Checkpoint is the last signed state before an unsigned one. Signatures prove only a whole state,

@@ -13,8 +13,8 @@ import (
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

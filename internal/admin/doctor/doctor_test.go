@@ -17,14 +17,14 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/loopback"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/observe"
 	"bfsd/replica/wire"
 )

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"bfsd/internal/cluster/verdict"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/observe"
 	"bfsd/replica/wire"
 )

@@ -3,8 +3,8 @@ package doctor
 import (
 	"fmt"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

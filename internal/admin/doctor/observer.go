@@ -7,9 +7,9 @@ import (
 
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server/statuspage"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch/follow"
 )
 
 // Observer looks at a cluster whose replicas may change. Only the signed chain moves it to a later

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/observe"
 )
 

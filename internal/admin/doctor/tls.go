@@ -16,11 +16,11 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/fsop"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 	"bfsd/replica/config"

@@ -3,7 +3,7 @@ package doctor
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 )

@@ -6,9 +6,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"

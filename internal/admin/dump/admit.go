@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"bfsd/fsstate"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

@@ -12,7 +12,7 @@ import (
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/admin/mirror"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/server/spill"
 	"bfsd/replica"
 	"bfsd/replica/wire"

@@ -8,10 +8,10 @@ import (
 	"log/slog"
 	"slices"
 
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/wire"
 )
 

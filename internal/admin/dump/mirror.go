@@ -12,11 +12,11 @@ import (
 	"bfsd/internal/admin/mirror"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
-	"bfsd/internal/core/tree"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 )
 
 // Mirrored describes a run of bfsd mirror.

@@ -11,7 +11,7 @@ import (
 
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/admin/mirror"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/server/spill"
 )

@@ -8,15 +8,15 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"bfsd/internal/admin/doctor"
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 )
 
 // After the order, users may have to wait for all that the newcomers lack. So these catch up in

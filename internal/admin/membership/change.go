@@ -3,7 +3,7 @@
 // with the same change (record.go), and takes each from plan to working group (step.go). Start
 // reading at run.go.
 //
-// The safety of the history does not depend on this package, but on internal/core/epoch. The checks here
+// The safety of the history does not depend on this package, but on replica/epoch. The checks here
 // keep the cluster available. They rest on the replicas' statuses, of which f may be lies.
 package membership
 
@@ -18,9 +18,9 @@ import (
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 )
 
 // Kind is a subcommand of bfsd member.

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"bfsd/internal/admin/doctor"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/observe"
 )
 

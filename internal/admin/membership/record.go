@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 )
 
 const advanceMax = 32 // batches between two looks at the replicas

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/epoch"
+	"bfsd/replica/epoch"
 )
 
 const (

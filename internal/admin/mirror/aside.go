@@ -9,8 +9,8 @@ import (
 	"regexp"
 	"syscall"
 
+	"bfsd/internal/base/tree"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/tree"
 	"bfsd/replica/config"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Compact frees the space of earlier states, unless somebody reads the mirror. It must follow Commit.

@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/tree"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 )
 
 // CheckLevel is CheckSuperblock for the draft.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/transfer"

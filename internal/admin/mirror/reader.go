@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 const readersFile = "readers"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Each Scrub reads its share of scrubPeriod, and at least scrubLeast bytes.

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
-	"bfsd/replica/auth/atomicfile"
 )
 
 func (s *site) open() *Mirror {

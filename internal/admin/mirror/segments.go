@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"syscall"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/hole"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/tree"
-	"bfsd/replica/auth/atomicfile"
 )
 
 const (

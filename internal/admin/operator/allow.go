@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 )
 
 // SetAuditLog changes the settings of the history. If somebody else changes them meanwhile, it

@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // HasComputableHandles reports whether the cluster needs RenewHandles.

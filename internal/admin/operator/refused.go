@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/refusal"
 	"bfsd/replica/client"
+	"bfsd/replica/refusal"
 	"bfsd/replica/transport"
 )
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/client/audit"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

@@ -4,9 +4,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 )
 
 // PlanSharedUpgrade is PlanUpgrade for bfsd up, whose gateways serve at the address own, and keep

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 )
 
 // WarnOfWeakQuota tells what the quota that a directory has just got does not limit. With each, it is

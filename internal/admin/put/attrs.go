@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/billyfs"
 )
 
 const setID = 0o6000

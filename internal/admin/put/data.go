@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/billyfs"
 )
 
 func wholePages(size uint64) uint64 { return (size + fsop.PageSize - 1) &^ (fsop.PageSize - 1) }

@@ -19,11 +19,11 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
+	"bfsd/nfs/billyfs"
 )
 
 // tree describes each file below a directory, by its path from there.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Patterns select names as the option --exclude of rsync(1) does. Each is matched against a path

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"syscall"
 
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/billyfs"
 )
 
 // linked is the copy of a file that its names within one boundary share.

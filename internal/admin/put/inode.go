@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 const lostInodes = "hard links, because the source has no inode numbers; they become copies"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // eachName visits the names of a source's directory, once. A Check lists by other code than a copy,

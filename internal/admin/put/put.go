@@ -27,8 +27,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 	"bfsd/nfs"
 )
 

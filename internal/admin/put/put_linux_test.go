@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/nfs"
+	"bfsd/nfs/billyfs"
 	"bfsd/nfs/xdr"
 )
 

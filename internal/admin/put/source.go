@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/internal/core/ace"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/ace"
 	"bfsd/nfs/xdr"
 )
 

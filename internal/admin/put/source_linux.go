@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/syscalls"
-	"bfsd/internal/core/fsop"
 )
 
 // descriptors hold a source. A file is first opened with O_PATH, which pins an inode of any type

@@ -5,7 +5,7 @@ package put
 import (
 	"errors"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // A copy without its source's access control list could be open to more users.

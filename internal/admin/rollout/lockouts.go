@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 )
 
 const lockoutQuestion = "The new defaults may lock out the hosts above. Ports count from each front end's restart. " +

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // notes are the file deploy.json beside cluster.toml. They record no progress: each run asks the hosts.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // program is a build of bfsd.

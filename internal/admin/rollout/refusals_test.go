@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/observe"
 )

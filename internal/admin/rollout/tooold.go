@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
-	"bfsd/internal/core/fsop"
 )
 
 // A cluster that is doctor.Report.TooOld cannot serve with replicas of two releases. So all replicas

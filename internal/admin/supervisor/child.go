@@ -13,6 +13,7 @@ import (
 	"sync"
 	"syscall"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/child"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/base/terminal"
@@ -20,7 +21,6 @@ import (
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/sizing"
 	"bfsd/internal/server/profiles"
-	"bfsd/replica/auth/atomicfile"
 )
 
 // lifelineFD is the file descriptor of a pipe that the parent holds open and never writes to. The

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // After kill -9 of bfsd up, its children shut down in order, which takes seconds. Until then they

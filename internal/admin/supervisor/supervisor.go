@@ -20,10 +20,10 @@ import (
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/server"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch/follow"
 )
 
 // Options are the flags of bfsd up, which errors name, and where to report.

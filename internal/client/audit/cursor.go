@@ -6,7 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Cursor is a position in the audit log, from which another Follower can resume. Scripts store its

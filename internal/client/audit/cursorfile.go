@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // cursorSaveEvery is how often the cursor file is written if only unselected records pass.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // live caches what the replicas have said about today's files. A question that it cannot answer yet

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // checksMax is how many files one poll checks before their minute is over. It bounds the load on

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/tree"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )

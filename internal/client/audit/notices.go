@@ -1,6 +1,6 @@
 package audit
 
-import "bfsd/internal/core/fsop"
+import "bfsd/fsstate/fsop"
 
 // NoticeKind says what a Notice is about. Scripts read the values.
 type NoticeKind string

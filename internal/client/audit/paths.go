@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 const (

@@ -3,7 +3,7 @@ package audit
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Restores is when restores have changed files.

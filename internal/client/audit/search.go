@@ -6,7 +6,7 @@ import (
 	"path"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // batch is how many records share their rounds of listings.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // subject is the inodes to which a path leads by the names of any time, and the directories above

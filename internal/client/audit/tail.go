@@ -6,9 +6,9 @@ import (
 	"errors"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/refusal"
+	"bfsd/replica/refusal"
 )
 
 // Tail runs a Follower: it polls, waits through outages, and keeps the position in a file.

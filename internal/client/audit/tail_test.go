@@ -3,8 +3,8 @@ package audit
 import (
 	"testing"
 
-	"bfsd/internal/core/refusal"
 	"bfsd/internal/test/kit"
+	"bfsd/replica/refusal"
 )
 
 func TestARecentRefusalDoesNotEndAFollower(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // The replicas answer reads, but order nothing, as when the primary has just failed.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"bfsd/fsstate"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/onecall"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 )
 
 // confirmed returns an answer from memory only if it also holds after a pause of the machine.

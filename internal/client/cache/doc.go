@@ -1,5 +1,5 @@
 // Package cache answers a front end's reads from its memory, under read leases with watches
-// (internal/core/lease). It knows neither NFS nor how operations reach the replicas. Start with cache.go.
+// (replica/lease). It knows neither NFS nor how operations reach the replicas. Start with cache.go.
 //
 // # Reasons
 //

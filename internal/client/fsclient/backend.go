@@ -8,8 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/cache"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/client"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/world"
 )
 

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/lease"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/config"
+	"bfsd/replica/lease"
 )
 
 // backends is a world whose gateways the test makes with follower, so that it can count their calls.

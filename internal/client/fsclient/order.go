@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/chain"
 	"bfsd/internal/client/cache"
-	"bfsd/internal/core/chain"
-	"bfsd/internal/core/fsop"
 )
 
 // The writes of a file reach the replicas in the order in which the front end has placed them

@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/onecall"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/fsop"
-	"bfsd/internal/core/lease"
 	"bfsd/internal/test/simnet"
 	"bfsd/internal/test/tier"
 	"bfsd/internal/test/world"
 	"bfsd/replica/client"
+	"bfsd/replica/lease"
 )
 
 // guest is a virtual machine with a gateway's backend, which has a file in its cache.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/replica/epoch"
 )
 
 // ThrottleLease is how long a front end obeys an epoch.Throttle at most, because the operator's

@@ -3,7 +3,7 @@ package snapshots
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // A snapshot's bytes are what users overwrote or removed until the next one. So the list of

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Each workload runs for ten days in a file system of about 1,000 pages. The forecast is asked after

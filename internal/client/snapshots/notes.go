@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Note names a file that a restore has not made what it was.

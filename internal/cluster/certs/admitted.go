@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/rpc"
 )
 

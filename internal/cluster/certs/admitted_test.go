@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testcert"
 )

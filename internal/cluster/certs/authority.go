@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
 )
 
 // Store is the directory of the authority, beside an operator's key:

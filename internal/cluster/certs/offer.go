@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/atomicfile"
 	"bfsd/nfs/rpc"
-	"bfsd/replica/auth/atomicfile"
 )
 
 // The values of --tls.

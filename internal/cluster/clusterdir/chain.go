@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/transport"
 )
 

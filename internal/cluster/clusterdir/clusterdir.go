@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/exit"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )

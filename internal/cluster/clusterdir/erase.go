@@ -14,8 +14,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
 )
 
 // Erase erases the keys up to an epoch, except the one with which the replica stands in it. The

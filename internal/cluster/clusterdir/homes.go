@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 	"bfsd/replica/wire"
 )
 

@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/cluster/certs"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/replica/auth/atomicfile"
+	"bfsd/internal/base/atomicfile"
 )
 
 // Lock creates the directory if need be and locks it for this process: two processes must not both write the data.

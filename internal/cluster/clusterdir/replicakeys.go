@@ -11,9 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

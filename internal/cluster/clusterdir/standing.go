@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth"
-	"bfsd/replica/auth/atomicfile"
 )
 
 // started records how a replica or bfsd up was last started. It is a hint: earlier releases wrote

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // converted returns the entries in one line, and the notes or the error.

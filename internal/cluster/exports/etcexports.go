@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/config"
 )
 

@@ -3,7 +3,7 @@ package exports
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Grant is what a command names for a new gateway. Its zero value is that of a command without flags.

@@ -3,7 +3,7 @@ package exports
 import (
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/config"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Releases before fsop.LevelClosed wrote three kinds of entries that may give more than anybody meant:

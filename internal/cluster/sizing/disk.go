@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/config"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica/config"
 )
 

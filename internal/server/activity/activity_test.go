@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/wire"
 )
 

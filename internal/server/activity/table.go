@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/replica/wire"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"bfsd/internal/core/denials"
 	"bfsd/internal/test/kit"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/rpc"
 )
 

@@ -21,8 +21,8 @@ import (
 	"syscall"
 
 	"bfsd/internal/cluster/listen"
-	"bfsd/internal/core/denials"
 	"bfsd/internal/server/groups"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/rpc"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
 )
 
 // A join key reads all files, so a stolen one must end with its plan.

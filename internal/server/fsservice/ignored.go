@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // whySuperseded says why nothing of a file counts, by settings that ignore the members in files; ""

@@ -2,7 +2,7 @@ package fsservice
 
 import (
 	"bfsd/fsstate"
-	"bfsd/internal/core/lease"
+	"bfsd/replica/lease"
 )
 
 // Effects implements replica.FollowedService.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/replica"
 )
 

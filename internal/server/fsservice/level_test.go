@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // logged is the choice of a batch that an earlier release has logged.

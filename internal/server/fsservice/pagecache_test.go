@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"bfsd/fsstate"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/crashdisk"
 	"bfsd/internal/test/tier"

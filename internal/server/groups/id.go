@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // LookUp returns all groups of a user, or nil and an error.

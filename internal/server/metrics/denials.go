@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/core/denials"
+	"bfsd/nfs/denials"
 )
 
 // Denials has the metric of the calls that a front end has refused.

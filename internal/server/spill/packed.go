@@ -6,7 +6,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // packer compresses single pages, and counts what that saves.

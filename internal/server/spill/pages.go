@@ -11,7 +11,7 @@ import (
 	"errors"
 	"io"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // Pages is an fsstate.PageStore and a tree.Scratch. Only one goroutine may use it.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
 )
 

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"bfsd/internal/base/hole"
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 )
 
 // temp is a file that is made by its first write. It has no name, so nothing is left of it when the

@@ -10,8 +10,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/connect"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"

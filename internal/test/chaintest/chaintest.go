@@ -7,11 +7,11 @@ import (
 	"sync"
 	"testing"
 
-	"bfsd/internal/core/epoch"
-	"bfsd/internal/core/epoch/follow"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
+	"bfsd/replica/epoch"
+	"bfsd/replica/epoch/follow"
 	"bfsd/replica/wire"
 )
 

@@ -21,7 +21,6 @@ import (
 	"bfsd/internal/client/nfsclient"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/refusal"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/netlab"
@@ -29,6 +28,7 @@ import (
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/rpc"
 	"bfsd/replica/config"
+	"bfsd/replica/refusal"
 )
 
 // administered is a cluster with a hub and three machines: desk, lap, which is revoked at first,

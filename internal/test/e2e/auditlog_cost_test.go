@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/cluster/exports"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"

@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"

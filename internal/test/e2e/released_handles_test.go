@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/client/nfsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/testbin"
 	"bfsd/internal/test/tier"

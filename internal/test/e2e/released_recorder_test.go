@@ -18,8 +18,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sync/errgroup"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/nfsclient"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/releases"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/kit"

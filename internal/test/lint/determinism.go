@@ -13,10 +13,9 @@ import (
 // access to a clock, randomness, IO or the scheduler.
 var deterministic = map[string][]string{
 	"bfsd/fsstate/...":              impure,
-	"bfsd/internal/core/epoch":      impure,
-	"bfsd/internal/core/fsop":       impure,
+	"bfsd/replica/epoch":            impure,
 	"bfsd/internal/base/msgpack":    impure,
-	"bfsd/internal/core/tree":       impure,
+	"bfsd/internal/base/tree":       impure,
 	"bfsd/replica/internal/missing": impure,
 	"bfsd/replica/peers":            impure,
 	"bfsd/replica/pbft/...":         append([]string{"sync", "sync/atomic", "unsafe"}, impure...),

@@ -7,10 +7,10 @@ import (
 )
 
 // layers has the folders of each layer, the lowest first. A package may import only its own layer
-// and those below. Tests may import anything.
+// and those below: so fsstate, nfs and replica import nothing of internal/ but base. Tests may import anything.
 var layers = [][]string{
 	{"internal/base"},
-	{"internal/core", "fsstate", "nfs", "replica"},
+	{"fsstate", "nfs", "replica"},
 	{"internal/cluster"},
 	{"internal/client", "files"},
 	{"internal/server"},

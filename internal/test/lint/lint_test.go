@@ -61,9 +61,9 @@ func TestAnImportAgainstTheLayersIsSeen(t *testing.T) {
 
 func TestTheImportRuleSeesAViolation(t *testing.T) {
 	for pkg, imp := range map[string]string{
-		"internal/core/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
+		"internal/base/tree": "bfsd/replica/wire", "fsstate": "bfsd/nfs", "replica/pbft": "bfsd/replica/transport",
 		"replica": "bfsd/fsstate", "replica/client": "bfsd/nfs", "nfs/gonfs": "bfsd/replica", "nfs/xdr": "bfsd/fsstate",
-		"fsstate/internal/posix": "bfsd/internal/core/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
+		"fsstate/internal/posix": "bfsd/internal/base/tree", "fsstate/internal/inodes": "bfsd/fsstate/internal/lock",
 		"internal/cluster/sizing": "bfsd/internal/admin/doctor",
 	} {
 		if v := checkImports(pkg, []string{"fmt", imp}); len(v) != 1 {

@@ -23,7 +23,7 @@ type messageRule struct {
 var (
 	product = []string{
 		"cmd", "files", "fsstate", "nfs", "replica",
-		"internal/admin", "internal/base", "internal/client", "internal/cluster", "internal/core", "internal/server",
+		"internal/admin", "internal/base", "internal/client", "internal/cluster", "internal/server",
 	}
 	userFacing = []string{"cmd", "internal/admin", "internal/cluster", "internal/server", "replica/observe"}
 )

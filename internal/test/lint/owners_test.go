@@ -17,7 +17,7 @@ func TestOnlyInodesChangesAFile(t *testing.T) {
 	allowed := []string{
 		"inodes/", "layout/part.go", "layout/super.go",
 		"fsstate/load.go", "fsstate/salvage.go", "fsstate/snapshotcopy.go", // they make a state from another one's pairs
-		"fsstate/copy", // a gateway's cache has a tree of its own
+		"fsstate/cache", // a gateway's cache has a tree of its own
 	}
 	found := 0
 	for _, pkg := range load(t, packages.NeedSyntax|packages.NeedTypes|packages.NeedTypesInfo, "bfsd/fsstate", "bfsd/fsstate/internal/...") {

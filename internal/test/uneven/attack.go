@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/chain"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/chain"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"

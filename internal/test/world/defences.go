@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"bfsd/internal/core/defence"
+	"bfsd/replica/defence"
 )
 
 // Defences adds up the counts of the members' last processes. A missing one fails the test.

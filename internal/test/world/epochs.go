@@ -7,9 +7,9 @@ import (
 
 	"bfsd/internal/client/fsclient"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
 	"bfsd/replica/auth"
 	"bfsd/replica/client"
+	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
 )
 

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/core/epoch"
 	"bfsd/internal/server"
 	"bfsd/replica"
+	"bfsd/replica/epoch"
 	"bfsd/replica/observe"
 	"bfsd/replica/wire"
 )

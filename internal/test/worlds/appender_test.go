@@ -13,10 +13,10 @@ import (
 
 	"github.com/go-git/go-billy/v5/util"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/client/fsclient"
-	"bfsd/internal/core/billyfs"
-	"bfsd/internal/core/fsop"
 	"bfsd/internal/test/world"
+	"bfsd/nfs/billyfs"
 )
 
 // appender is a team's Go program. It appends to a journal with a deadline. After a missed one it

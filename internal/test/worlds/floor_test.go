@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/world"
 	"bfsd/nfs/nfs3"

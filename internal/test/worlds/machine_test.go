@@ -9,11 +9,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"bfsd/internal/core/lease"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/test/scrape"
 	"bfsd/internal/test/world"
 	"bfsd/replica"
+	"bfsd/replica/lease"
 )
 
 const (

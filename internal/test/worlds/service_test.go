@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"bfsd/internal/core/defence"
+	"bfsd/replica/defence"
 )
 
 // check is something that a cluster without faults owes its users while one of them does a job.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/world"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"bfsd/internal/core/denials"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/rpc"
 )
 

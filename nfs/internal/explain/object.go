@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"bfsd/internal/core/denials"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/internal/order"
 	"bfsd/nfs/rpc"
 )

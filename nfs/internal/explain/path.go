@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"bfsd/internal/core/denials"
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/rpc"
 )
 

@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/xdr"
 )

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/nfs3"
 	"bfsd/nfs/xdr"
 )

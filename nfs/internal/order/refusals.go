@@ -3,7 +3,7 @@ package order
 import (
 	"crypto/sha256"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Claims precede any check of rights, which only the backend can make. If each refusal took an

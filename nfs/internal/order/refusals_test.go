@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 func TestARefusalAnswersOnlyWaitingCallsThatNeedTheSameRight(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 // Linux's client swaps neighbouring WRITEs, most of all with several CPUs or connections. So a write

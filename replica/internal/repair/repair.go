@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica/peers"
 	"bfsd/replica/wire"
 )

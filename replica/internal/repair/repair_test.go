@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica/wire"
 )
 

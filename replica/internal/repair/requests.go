@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica/wire"
 )
 

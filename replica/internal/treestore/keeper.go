@@ -9,7 +9,7 @@ import (
 	"errors"
 	"fmt"
 
-	"bfsd/internal/core/tree"
+	"bfsd/internal/base/tree"
 	"bfsd/replica/store"
 	"bfsd/replica/wire/pagehash"
 )

@@ -8,7 +8,7 @@ import (
 	"path"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 )
 
 const (

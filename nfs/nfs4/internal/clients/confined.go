@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/internal/opcall"
 )
 

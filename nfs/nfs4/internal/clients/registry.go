@@ -15,7 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/rpc"
 )
 

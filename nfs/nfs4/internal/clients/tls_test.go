@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"bfsd/internal/core/fsop"
+	"bfsd/fsstate/fsop"
 	"bfsd/nfs/rpc"
 )
 
