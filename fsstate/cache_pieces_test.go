@@ -73,7 +73,7 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 	// A change of the attributes shows in the answer, and a write ends its own page.
 	change := func(args fsop.Args) {
 		op := &fsop.Op{Args: args}
-		w.fs.Execute(fsop.EncodeOp(op), 3)
+		w.fs.ExecuteOwn(fsop.EncodeOp(op), 3)
 		_, _, what := w.fs.Effects(true)
 		c.Apply(op, what, func(uint64) Taking { return Take }, func(uint64) {})
 	}
@@ -107,7 +107,7 @@ func TestABundleTakesThePagesOfAllItsWrites(t *testing.T) {
 		writes = append(writes, &fsop.Op{Args: &fsop.Write{Object: file, Offset: offset, Data: []byte("new")}})
 	}
 	request, _ := fsop.AppendBundle(nil, writes, new(fsop.Order))
-	w.fs.Execute(request, 3)
+	w.fs.ExecuteOwn(request, 3)
 	_, _, what := w.fs.Effects(true)
 	c.Apply(fsop.Bundle(writes), what, func(uint64) Taking { return Take }, func(uint64) {})
 	var gone []uint64

@@ -148,7 +148,7 @@ func TestACopyDoesNotInventALinksTarget(t *testing.T) {
 	}
 	learn(&fsop.Fill{Object: root, Begin: true})
 	rename := &fsop.Op{Args: &fsop.Rename{FromDir: root, FromName: "link", ToDir: root, ToName: "renamed"}}
-	w.fs.Execute(fsop.EncodeOp(rename), 2)
+	w.fs.ExecuteOwn(fsop.EncodeOp(rename), 2)
 	_, _, what := w.fs.Effects(true)
 	c.Apply(rename, what, func(uint64) Taking { return Take }, func(uint64) {})
 	read := &fsop.Op{Args: &fsop.ReadLink{Object: link}}
@@ -158,7 +158,7 @@ func TestACopyDoesNotInventALinksTarget(t *testing.T) {
 		t.Fatalf("the copy answers %+v although it does not know the target", got)
 	}
 	learn(ask)
-	want, _ := w.fs.Query(fsop.EncodeOp(read))
+	want, _ := w.fs.QueryOwn(fsop.EncodeOp(read))
 	got = c.Attempt(fsop.FirstGateway, read).Result
 	if got == nil || !bytes.Equal(fsop.EncodeResult(got), want) {
 		t.Errorf("the copy answers %+v, the file system %x", got, want)

@@ -162,7 +162,7 @@ func TestCachesGetOnlyRenewedHandles(t *testing.T) {
 		wantAnswers := func(when string) {
 			t.Helper()
 			op := &fsop.Op{Args: &fsop.GetAttr{Object: file}}
-			want, _ := w.fs.Query(fsop.EncodeOp(op))
+			want, _ := w.fs.QueryOwn(fsop.EncodeOp(op))
 			got := c.Attempt(fsop.FirstGateway, op).Result
 			if got == nil || !bytes.Equal(fsop.EncodeResult(got), want) {
 				t.Errorf("%s %v, the cache answers the new handle with %+v", when, ask.Kind(), got)

@@ -52,13 +52,13 @@ func TestAReadOfStoredPagesIsTheSame(t *testing.T) {
 	stored := new(shelf)
 	fs.CachePages(stored, 0)
 	read := readOp(file, 0, 40*fsop.PageSize)
-	before, _, _ := fs.QueryPaged(fsop.LocalFrontEnd, read, true, nil)
+	before, _, _ := fs.Query(fsop.LocalFrontEnd, read, true, nil)
 	stored.store(fs.Snapshot())
-	digests, _, _ := fs.QueryPaged(fsop.LocalFrontEnd, read, false, nil)
+	digests, _, _ := fs.Query(fsop.LocalFrontEnd, read, false, nil)
 	if stored.reads > 0 {
 		t.Errorf("%d reads of the store for digests", stored.reads)
 	}
-	after, _, _ := fs.QueryPaged(fsop.LocalFrontEnd, read, true, nil)
+	after, _, _ := fs.Query(fsop.LocalFrontEnd, read, true, nil)
 	if stored.reads == 0 {
 		t.Error("the pages did not leave memory")
 	}
@@ -80,9 +80,9 @@ func TestAReadWithAHoleNeedsItsPages(t *testing.T) {
 	fs.CachePages(stored, 0)
 	stored.store(fs.Snapshot())
 	for _, read := range [][]byte{readOp(file, 0, 40*fsop.PageSize), readOp(file, 10*fsop.PageSize, 40*fsop.PageSize)} {
-		away := !fs.Try(func() { fs.QueryPaged(fsop.LocalFrontEnd, read, false, nil) })
+		away := !fs.Try(func() { fs.Query(fsop.LocalFrontEnd, read, false, nil) })
 		before := stored.reads
-		fs.QueryPaged(fsop.LocalFrontEnd, read, false, nil)
+		fs.Query(fsop.LocalFrontEnd, read, false, nil)
 		if used := stored.reads > before; used != away {
 			t.Errorf("Try stopped the read: %v, but it used the store: %v", away, used)
 		}

@@ -17,7 +17,6 @@ import (
 func LeasedToys() world.Options {
 	o := toys(config.Memory, 16)
 	o.Clients = []string{"user", "writer"}
-	o.Service = func() replica.Service { return &replica.LeasedToy{Toy: replica.NewToy()} }
 	return o
 }
 

@@ -35,9 +35,6 @@ func (f *leases) now() int64 {
 // begin is called before the log is executed. An earlier process with this replica's key may have given leases until
 // the machine's time 0, so the time that opening the store took counts toward their end.
 func (f *leases) begin() {
-	if !f.driver.service.offers().effects {
-		return
-	}
 	f.grantor = lease.NewGrantor(int64(f.term), 0, f.name, func(to wire.ClientID, m wire.Message) {
 		switch m := m.(type) {
 		case *wire.Promise:
@@ -53,9 +50,6 @@ func (f *leases) begin() {
 
 // executed records what an operation did. index is its place in the batch.
 func (f *leases) executed(r *wire.Request, index int, result []byte) {
-	if f.grantor == nil {
-		return
-	}
 	s, now := f.driver.service, f.driver.machine.Now()
 	e := lease.Effects{Behind: !f.driver.core.Readable()}
 	e.Extent, e.Description = s.Effects(f.grantor.Describes(r.Client))
@@ -70,29 +64,24 @@ func (f *leases) executed(r *wire.Request, index int, result []byte) {
 
 // flush sends the recalls of a batch.
 func (f *leases) flush() {
-	if f.grantor != nil {
-		f.grantor.Flush(f.now())
-	}
+	f.grantor.Flush(f.now())
 }
 
 // moment names the current state, for read.
 func (f *leases) moment() lease.Moment {
-	if f.grantor == nil {
-		return 0
-	}
 	return f.grantor.Moment()
 }
 
 // read sets the watches of a read that has seen the state at a moment.
 func (f *leases) read(r *wire.Request, result wire.Result, at lease.Moment) {
-	if f.grantor != nil && f.grantor.Watches(r.Client, f.driver.machine.Now()) {
+	if f.grantor.Watches(r.Client, f.driver.machine.Now()) {
 		f.grantor.Read(r, result.Digest, f.driver.service.Watched(r.Op, result.Bytes), at)
 	}
 }
 
 // reply sends a reply as soon as it breaks no lease.
 func (f *leases) reply(r *wire.Reply) {
-	if f.grantor == nil || f.grantor.Reply(r, f.driver.machine.Now()) {
+	if f.grantor.Reply(r, f.driver.machine.Now()) {
 		f.send(r)
 	}
 }
@@ -104,7 +93,7 @@ func (f *leases) send(r *wire.Reply) {
 
 // hear handles a client's FOLLOW, RENEW or UNWATCH.
 func (f *leases) hear(m wire.Message) {
-	if f.grantor == nil || f.closed {
+	if f.closed {
 		return
 	}
 	core, now := f.driver.core, f.now()
@@ -126,20 +115,17 @@ func (f *leases) hear(m wire.Message) {
 	f.grantor.Released(now, f.send)
 }
 
-func (f *leases) waits() bool { return f.grantor != nil && f.grantor.Waits() }
+func (f *leases) waits() bool { return f.grantor.Waits() }
 
 // muted reports whether all replies wait, because an earlier process's leases may be in force.
-func (f *leases) muted() bool { return f.grantor != nil && f.grantor.Muted(f.driver.machine.Now()) }
+func (f *leases) muted() bool { return f.grantor.Muted(f.driver.machine.Now()) }
 
 // promised reports whether a lease of this or an earlier process may be in force.
 func (f *leases) promised() bool {
-	return f.muted() || (f.grantor != nil && len(f.grantor.Counts(f.driver.machine.Now()).Followers) > 0)
+	return f.muted() || len(f.grantor.Counts(f.driver.machine.Now()).Followers) > 0
 }
 
 func (f *leases) tick() {
-	if f.grantor == nil {
-		return
-	}
 	now := f.now()
 	f.grantor.Tick(now)
 	f.grantor.Released(now, f.send)
@@ -160,16 +146,14 @@ func (f *leases) counted() lease.Counts {
 
 // replaced records that a state has replaced this replica's.
 func (f *leases) replaced() {
-	if f.grantor != nil {
-		f.grantor.Replaced(f.driver.machine.Now())
-		f.flush()
-	}
+	f.grantor.Replaced(f.driver.machine.Now())
+	f.flush()
 }
 
 // rejoined is called when the core has no more doubts about earlier messages. If this replica has never run before, no
 // earlier leases can be in force.
 func (f *leases) rejoined() {
-	if f.grantor != nil && f.driver.core.FirstLife() {
+	if f.driver.core.FirstLife() {
 		f.grantor.First(f.driver.machine.Now())
 	}
 }

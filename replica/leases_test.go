@@ -24,7 +24,7 @@ func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
 	const end = lease.Term + lease.Term/10
 	for _, opening := range []time.Duration{0, end / 2, end - 1, 2 * end} {
 		m := &clockedMachine{now: opening}
-		service := &LeasedToy{Toy: NewToy()}
+		service := NewToy()
 		d, err := NewDriver(DriverConfig{
 			Core:    pbft.Config{F: 1, Clients: []wire.ClientID{7}, Propose: service.Propose, Check: service.Check},
 			Service: service, Machine: m, Verifier: authtest.New(t, 4, 7).Verifier(authtest.Replica(0)), Term: lease.Term, Log: slog.New(slog.DiscardHandler),

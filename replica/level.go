@@ -11,24 +11,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// RuledService is a Service whose rules can change with a release. The state holds the version in force, so all
-// replicas apply the same rules whatever release they run, and replaying a log gives the original results.
-type RuledService interface {
-	Service
-	// FeatureLevel is the version in force. It is safe on any goroutine.
-	FeatureLevel() uint32
-	// SupportedLevel is the newest version supported by this build.
-	SupportedLevel() uint32
-	// ReadyLevel is the newest version to which the present state may rise: less than SupportedLevel while it awaits an
-	// operator's decision. It is safe on any goroutine.
-	ReadyLevel() uint32
-	// AllowLevel sets the version up to which Propose may raise the rules, and up to which Check accepts a raise.
-	AllowLevel(propose, accept uint32)
-	// ChoiceLevel is the version to which a choice raises the rules; 0: it raises none.
-	ChoiceLevel(choice []byte) uint32
-}
-
-// ErrLevel is wrapped by a RuledService's errors about a state whose rules are too new for it.
+// ErrLevel is wrapped by a Service's errors about a state whose rules are too new for it.
 var ErrLevel = errors.New("the group's feature level is newer than this bfsd")
 
 // levels raises the group to the newest rules that all replicas support, without an operator. A raise is part of a
@@ -46,7 +29,7 @@ var ErrLevel = errors.New("the group's feature level is newer than this bfsd")
 // claim that only when it is true. So f faulty replicas can prevent a raise but not force one. A broken link clears what
 // was heard on it, so the rules rise only while all replicas are connected.
 type levels struct {
-	service fullService
+	service Service
 	bound   atomic.Uint32 // version that the store requires; with durability memory, would require
 
 	mu    sync.Mutex
@@ -104,7 +87,7 @@ func (r *levels) hear(m *wire.Rules) {
 // look advances to the next stage if all others have reached this one. The driver calls it with every tick.
 func (r *levels) look(d *Driver) {
 	now := d.machine.Now()
-	if !r.service.offers().rules || now-r.looked < int64(levelLook) {
+	if now-r.looked < int64(levelLook) {
 		return
 	}
 	r.looked = now
@@ -165,11 +148,7 @@ func (r *levels) follow(d *Driver, choice []byte) bool {
 	return false
 }
 
-// status returns nil if the service has no rules.
 func (r *levels) status(peers []wire.Principal) *observe.LevelStatus {
-	if !r.service.offers().rules {
-		return nil
-	}
 	s := &observe.LevelStatus{InForce: r.service.FeatureLevel(), Supported: r.service.SupportedLevel()}
 	if s.Supported <= s.InForce {
 		return s

@@ -70,7 +70,7 @@ func (s *levelToy) Check(choice []byte, now int64) error {
 	return s.Toy.Check(choice[:min(8, len(choice))], now)
 }
 
-func (s *levelToy) Execute(c wire.ClientID, op, choice []byte) []byte {
+func (s *levelToy) Execute(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
 	if raise := s.ChoiceLevel(choice); raise > s.FeatureLevel() {
 		s.Append(fmt.Sprintf("rules %d", raise))
 		s.note()
@@ -78,7 +78,7 @@ func (s *levelToy) Execute(c wire.ClientID, op, choice []byte) []byte {
 	if s.FeatureLevel() > 1 {
 		op = bytes.ToUpper(op)
 	}
-	return s.Toy.Execute(c, op, choice)
+	return s.Toy.Execute(c, op, wire.Pages{}, choice)
 }
 
 func (s *levelToy) Rollback(to replica.Snapshot) { s.Toy.Rollback(to); s.note() }

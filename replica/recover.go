@@ -30,7 +30,7 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 		rec.Doubt = st.newDoubt(store.NewNonce())
 		return rec, stable, err
 	}
-	if st.service.offers().trees == nil {
+	if _, ok := st.service.(TreeService); !ok {
 		return rec, nil, fmt.Errorf("opening a replica: durability %q needs a TreeService", st.cluster.Durability)
 	}
 	so := store.Options{

@@ -223,7 +223,7 @@ type encoded struct {
 func (b *encoded) Invoke(_ context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
 	b.Lock()
 	defer b.Unlock()
-	answer, reply := fsop.CutAnswer(b.fs.Execute(fsop.AppendOp(fsop.AppendArrival(nil, op.Arrival), op), 1e18))
+	answer, reply := fsop.CutAnswer(b.fs.Execute(fsop.LocalFrontEnd, fsop.AppendOp(fsop.AppendArrival(nil, op.Arrival), op), fsstate.Pages{}, 1e18))
 	result, err := fsop.DecodeResult(op.Args.Kind(), reply)
 	return result, answer, err
 }

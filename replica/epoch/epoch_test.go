@@ -60,7 +60,7 @@ func (g *group) clients() []config.Client {
 
 func (g *group) signer(o Operator) Signer {
 	p := wire.Principal{Role: wire.RoleClient, ID: uint32(o.ID)}
-	k, err := auth.NewKeyring(auth.Identity{Cluster: g.first.ID, Principal: p, Key: g.private[o.Key]}, []auth.Member{{Principal: p, Key: o.Key}})
+	k, err := auth.NewKeyring(auth.Identity{Cluster: g.first.ID, Principal: p, Key: g.private[o.Key]}, []auth.Member{{Principal: p, Key: o.Key}}, 0)
 	g.must(err)
 	return k
 }

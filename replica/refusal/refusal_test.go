@@ -41,7 +41,7 @@ func inSite(t *testing.T, replicas int, test func(*site)) {
 		kit.Must(t, err)
 		keys, err := s.cluster.Keyring(s.ids[replicas])
 		kit.Must(t, err)
-		s.client, err = client.DialWith(s.cluster, keys, client.DialOptions{Log: slog.New(slog.DiscardHandler), Network: s.network.Dial})
+		s.client, err = client.Dial(s.cluster, keys, client.DialOptions{Log: slog.New(slog.DiscardHandler), Network: s.network.Dial})
 		kit.Must(t, err)
 		defer s.client.Close()
 		watched, stop := Watch(t.Context(), s.client)
@@ -62,7 +62,7 @@ func (s *site) listen(id auth.Identity, epoch uint64) (accept, stop func()) {
 		}
 		members = append(members, auth.Member{Principal: r.Principal, Key: r.Key.Public()})
 	}
-	keys, err := auth.NewEpochKeyring(id, members, epoch)
+	keys, err := auth.NewKeyring(id, members, epoch)
 	kit.Must(s, err)
 	kit.Must(s, keys.Replace(nil, true))
 	links, err := transport.New(transport.Config{

@@ -47,7 +47,7 @@ func inAGuest(t *testing.T, test func(*guest)) {
 		time.Sleep(2 * time.Second) // simulated: the first votes of a new cluster recall the read leases
 		g := &guest{t: t, w: w, machine: w.Net.Machine("192.0.2.200"), other: fsclient.Uncached(w.Client("b")), began: time.Now()}
 		id := w.Identity("a")
-		c, err := client.DialWith(w.Cluster, w.Keyring(id), client.DialOptions{
+		c, err := client.Dial(w.Cluster, w.Keyring(id), client.DialOptions{
 			Log: slog.New(slog.DiscardHandler), Network: g.machine.Start().Dial, Clock: g,
 		})
 		w.Must(err)

@@ -62,7 +62,7 @@ func TestAGatewaysCopyCountsAsWritten(t *testing.T) {
 	to := do(&fsop.Create{Dir: root, Name: "to"}).(*fsop.CreateResult).Object
 	do(&fsop.Write{Object: from, Data: bytes.Repeat([]byte{1}, 3000)})
 	op := fsop.AppendOp(fsop.AppendArrival(nil, new(fsop.Arrival)), &fsop.Op{Machine: "m", Args: &fsop.CopyRange{From: from, To: to}})
-	table, result := NewTable(), fs.ExecuteFrom(7, op, 2)
+	table, result := NewTable(), fs.Execute(7, op, fsstate.Pages{}, 2)
 	table.Count(7, op, result)
 	if got := table.Totals(byNumber)[Caller{"7", "m"}]; got != (Counts{Changes: 1, WrittenBytes: 3000}) {
 		t.Errorf("it counts as %v", got)

@@ -5,7 +5,7 @@ import (
 	"bfsd/replica/lease"
 )
 
-// Effects implements replica.FollowedService.
+// Effects implements replica.Service.
 func (s *Service) Effects(describe bool) (lease.Extent, []byte) {
 	names, rules, what := s.fs.Effects(describe)
 	switch {

@@ -79,13 +79,13 @@ func (s *Service) notePolicy() {
 	}
 }
 
-// FeatureLevel implements replica.RuledService.
+// FeatureLevel implements replica.Service.
 func (s *Service) FeatureLevel() uint32 { return s.levels.inForce.Load() }
 
-// SupportedLevel implements replica.RuledService.
+// SupportedLevel implements replica.Service.
 func (*Service) SupportedLevel() uint32 { return uint32(fsop.LevelNewest) }
 
-// ReadyLevel implements replica.RuledService.
+// ReadyLevel implements replica.Service.
 func (s *Service) ReadyLevel() uint32 {
 	if s.levels.undecided.Load() {
 		return uint32(fsop.LevelClosed - 1)
@@ -93,7 +93,7 @@ func (s *Service) ReadyLevel() uint32 {
 	return s.SupportedLevel()
 }
 
-// AllowLevel implements replica.RuledService.
+// AllowLevel implements replica.Service.
 func (s *Service) AllowLevel(propose, accept uint32) {
 	s.levels.proposed.Store(propose)
 	s.levels.voted = fsop.FeatureLevel(accept)
@@ -102,16 +102,16 @@ func (s *Service) AllowLevel(propose, accept uint32) {
 // LevelAwaitsBatch reports whether newer rules take effect with the next batch. It is safe on any goroutine.
 func (s *Service) LevelAwaitsBatch() bool { return s.levels.next() > s.levels.inForce.Load() }
 
-// ChoiceLevel implements replica.RuledService.
+// ChoiceLevel implements replica.Service.
 func (*Service) ChoiceLevel(choice []byte) uint32 {
 	_, raise, _ := parseChoice(choice)
 	return uint32(raise)
 }
 
-// SkipsSlots implements optional.SlotRuler.
+// SkipsSlots implements replica.Service.
 func (s *Service) SkipsSlots(choice []byte) bool { return s.levelOf(choice) < fsop.LevelAnySlot }
 
-// StaysBelowFloor implements optional.Floored.
+// StaysBelowFloor implements replica.Service.
 func (s *Service) StaysBelowFloor(choice []byte) bool { return s.levelOf(choice) < fsop.LevelOldest }
 
 // levelOf returns the version by which the next batch executes. A raise counts from its own batch on,

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/fsstate/fsop"
+	"bfsd/replica/wire"
 )
 
 // logged is the choice of a batch that an earlier release has logged.
@@ -47,15 +48,15 @@ func TestAPrimaryRaisesTheRulesOnlyAsFarAsAllowed(t *testing.T) {
 func TestNothingNewExecutesByEarlierRules(t *testing.T) {
 	s := New(fsstate.New(fsstate.Config{}), time.Second)
 	read := fsop.EncodeOp(&fsop.Op{Args: &fsop.Resolve{Path: "/"}})
-	if _, ok := s.QueryPaged(1, read, true, nil); ok {
+	if _, ok := s.Query(1, read, true, nil); ok {
 		t.Error("a read is answered by the first rules")
 	}
 	choice := s.Propose(1e18)
 	if err := s.Check(choice, 1e18); err != nil {
 		t.Fatal(err)
 	}
-	s.Execute(1, read, choice)
-	if _, ok := s.QueryPaged(1, read, true, nil); !ok || s.FeatureLevel() != uint32(fsop.LevelOldest) {
+	s.Execute(1, read, wire.Pages{}, choice)
+	if _, ok := s.Query(1, read, true, nil); !ok || s.FeatureLevel() != uint32(fsop.LevelOldest) {
 		t.Errorf("after one batch the rules are %d; reads are answered: %t", s.FeatureLevel(), ok)
 	}
 }
@@ -66,10 +67,10 @@ func TestAnUnknownChoiceCountsAsNone(t *testing.T) {
 	for _, choice := range [][]byte{nil, make([]byte, 7), make([]byte, 9), raising(1e18, 0), raising(1e18, 1), make([]byte, 13)} {
 		a, b := New(fsstate.New(fsstate.Config{}), time.Second), New(fsstate.New(fsstate.Config{}), time.Second)
 		op := fsop.EncodeOp(&fsop.Op{Args: &fsop.Mkdir{Dir: root(t, a), Name: "d"}})
-		if a.Execute(1, op, choice); len(choice) > 0 && a.Check(choice, 1e18) == nil {
+		if a.Execute(1, op, wire.Pages{}, choice); len(choice) > 0 && a.Check(choice, 1e18) == nil {
 			t.Errorf("%x was accepted", choice)
 		}
-		b.Execute(1, op, nil)
+		b.Execute(1, op, wire.Pages{}, nil)
 		if a.Snapshot().Root() != b.Snapshot().Root() {
 			t.Errorf("%x is not executed as none", choice)
 		}
@@ -78,8 +79,8 @@ func TestAnUnknownChoiceCountsAsNone(t *testing.T) {
 
 func root(t *testing.T, s *Service) fsop.Handle {
 	t.Helper()
-	reply, _ := s.Query(1, fsop.EncodeOp(&fsop.Op{Args: &fsop.Resolve{Path: "/"}}))
-	r, err := fsop.DecodeResult(fsop.KindResolve, reply)
+	reply, _ := s.Query(1, fsop.EncodeOp(&fsop.Op{Args: &fsop.Resolve{Path: "/"}}), true, nil)
+	r, err := fsop.DecodeResult(fsop.KindResolve, reply.Bytes)
 	if err != nil {
 		t.Fatal(err)
 	}

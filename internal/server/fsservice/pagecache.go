@@ -27,7 +27,7 @@ func (s *Service) PageReads() uint64 { return s.fs.PageReads() }
 func (s *Service) Try(run func()) (done bool) { return s.fs.Try(run) }
 
 // Fork returns a copy of the service on which such operations run in the background.
-func (s *Service) Fork(repair bool) replica.PagedService { return New(s.fs.Fork(repair), s.maxSkew) }
+func (s *Service) Fork(repair bool) replica.Service { return New(s.fs.Fork(repair), s.maxSkew) }
 
 // Stored implements replica.TreeService.
 func (s *Service) Stored(state replica.Snapshot) { State(state).Stored() }

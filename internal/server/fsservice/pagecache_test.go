@@ -191,8 +191,8 @@ func (g *group) away(r *world.Replica) (away int) {
 	synctest.Wait() // the node leaves its service alone as long as no time passes
 	fs := serviceOf(r)
 	query := func(args fsop.Args) fsop.Result {
-		b, _ := fs.Query(wire.ClientID(g.Identity("user").Principal.ID), fsop.EncodeOp(&fsop.Op{Args: args}))
-		r, err := fsop.DecodeResult(args.Kind(), b)
+		b, _ := fs.Query(wire.ClientID(g.Identity("user").Principal.ID), fsop.EncodeOp(&fsop.Op{Args: args}), true, nil)
+		r, err := fsop.DecodeResult(args.Kind(), b.Bytes)
 		if err != nil || r.Code() != fsop.OK {
 			g.T.Fatalf("%T: %+v, %v", args, r, err)
 		}
@@ -202,7 +202,7 @@ func (g *group) away(r *world.Replica) (away int) {
 	for _, e := range query(&fsop.ReadDir{Dir: root, Plus: true}).(*fsop.ReadDirResult).Entries {
 		for at := range uint64(8) {
 			read := fsop.EncodeOp(&fsop.Op{Args: &fsop.Read{Object: fsop.Handle{Ino: e.Ino, Gen: e.Gen}, Offset: at << 20, Count: 1 << 20}})
-			if !fs.Try(func() { fs.Query(wire.ClientID(g.Identity("user").Principal.ID), read) }) {
+			if !fs.Try(func() { fs.Query(wire.ClientID(g.Identity("user").Principal.ID), read, true, nil) }) {
 				away++
 			}
 		}

@@ -10,7 +10,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"bfsd/replica/transport"
 )
+
+var _ transport.SimulatedConn = (*conn)(nil)
 
 // pair makes two machines with a line of 1 MB/s and 100 ms, and a connection between them.
 func pair(t *testing.T) (n *Network, here, there *Process, client, server net.Conn) {

@@ -47,7 +47,7 @@ func oldCluster(replicas int, level fsop.FeatureLevel, stubborn func(*world.Repl
 }
 
 func levelOf(r *world.Replica) fsop.FeatureLevel {
-	return fsop.FeatureLevel(r.Service().(replica.RuledService).FeatureLevel())
+	return fsop.FeatureLevel(r.Service().FeatureLevel())
 }
 
 func blamedTheLevel(w *world.World) bool {
