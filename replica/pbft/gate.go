@@ -7,9 +7,9 @@ import (
 	"bfsd/replica/wire"
 )
 
-// A service may need its disk for a batch. With Config.Gated the driver therefore says when each
-// batch executes: it takes the Next one, and sends Proceed once the service can do it at once. Until
-// then the batch waits like one that lacks a body, while the core goes on voting and reading.
+// A service may need its disk for a batch. So the driver says when each batch executes: it takes the
+// Next one, and sends Proceed once the service can do it at once. Until then the batch waits like one
+// that lacks a body, while the core goes on voting and reading.
 
 // Next returns the batch that waits for Proceed: the Execute that this will cause, without its ID.
 // The driver must have applied all effects, and stepped the events that these produce.
@@ -54,5 +54,5 @@ func (c *Core) onProceed(ev Proceed, out *Effects) {
 // awaitsService reports whether execution waits for this replica's own service.
 func (c *Core) awaitsService() bool {
 	_, _, b := c.nextBatch()
-	return c.cfg.Gated && b != nil
+	return b != nil
 }

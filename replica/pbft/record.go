@@ -91,9 +91,7 @@ func (c *Core) persistBatch(kind byte, e wire.PreparedEntry, b *batch, out *Effe
 
 func (c *Core) batchEffect(kind byte, e wire.PreparedEntry, b *batch) Persist {
 	p := Persist{Seq: e.Seq, Batch: e.Digest}
-	if p.Record, p.Gaps = batchRecord(kind, acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, b); !c.cfg.LeaveGaps {
-		p.Record, p.Gaps = wire.FillGaps(p.Record, p.Gaps), nil
-	}
+	p.Record, p.Gaps = batchRecord(kind, acceptedFields{View: e.View, Seq: e.Seq, Digest: e.Digest}, b)
 	return p
 }
 

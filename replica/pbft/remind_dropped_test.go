@@ -10,7 +10,7 @@ import (
 // reminds a peer of each vote only once in a view.
 func TestRemindersOutliveABusyDriver(t *testing.T) {
 	const batches = 20
-	c := newCluster(t, 1, func(cfg *Config) { leaveGaps(cfg); cfg.CheckpointInterval = 64 }, alice)
+	c := newCluster(t, 1, func(cfg *Config) { pagesAreLarge(cfg); cfg.CheckpointInterval = 64 }, alice)
 	c.lazy = true
 	c.pass(5 * millisecond)
 	for number := range uint64(batches) {

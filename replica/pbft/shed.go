@@ -49,7 +49,7 @@ func (s *slot) runBytes() (bytes int) {
 // logPages records an adopted batch with pages before it executes, not only before its checkpoint,
 // so that the service gets their runs.
 func (c *Core) logPages(s *slot, b *batch, out *Effects) {
-	if c.cfg.LeaveGaps && !b.logged && slices.ContainsFunc(b.requests, hasPages) {
+	if !b.logged && slices.ContainsFunc(b.requests, hasPages) {
 		c.persistBatch(recordContent, wire.PreparedEntry{Seq: s.seq, Digest: b.digest}, b, out)
 	}
 }

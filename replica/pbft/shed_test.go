@@ -44,7 +44,7 @@ func (c *cluster) pagedRequest(client wire.ClientID, slot wire.Slot, number uint
 	return r
 }
 
-func leaveGaps(cfg *Config) { cfg.LeaveGaps, cfg.InlineBytes, cfg.EarlyPropose = true, 100, true }
+func pagesAreLarge(cfg *Config) { cfg.InlineBytes, cfg.EarlyPropose = 100, true }
 
 func (c *cluster) writePage(number uint64, to ...int) *wire.Request {
 	r := c.pagedRequest(alice, 0, number, 0, 1, large(fmt.Sprint(number), wire.PageSize+10))
@@ -55,7 +55,7 @@ func (c *cluster) writePage(number uint64, to ...int) *wire.Request {
 
 // The last of these batches are in the window, and the first ones below a stable checkpoint.
 func TestAPeerThatLagsGetsRequestsThatHaveLeftMemory(t *testing.T) {
-	c := newCluster(t, 1, leaveGaps, alice)
+	c := newCluster(t, 1, pagesAreLarge, alice)
 	c.route = func(e envelope) []int64 {
 		if e.to == authtest.Replica(3) && (e.is(wire.KindRequestBody) || e.is(wire.KindCheckpoint)) {
 			return nil
@@ -87,7 +87,7 @@ func TestAPeerThatLagsGetsRequestsThatHaveLeftMemory(t *testing.T) {
 }
 
 func TestAReminderBringsARequestThatHasLeftMemory(t *testing.T) {
-	c := newCluster(t, 1, leaveGaps, alice)
+	c := newCluster(t, 1, pagesAreLarge, alice)
 	c.lazy = true
 	c.pass(5 * millisecond)
 	r := c.writePage(1, 0, 1, 2, 3)
@@ -112,7 +112,7 @@ func TestAReminderBringsARequestThatHasLeftMemory(t *testing.T) {
 
 // The replica learns of its corruption when it has executed, and shed, a batch after the checkpoint.
 func TestARepairThatPrecedesStubsEndsAtTheNextCheckpoint(t *testing.T) {
-	c := newCluster(t, 1, leaveGaps, alice)
+	c := newCluster(t, 1, pagesAreLarge, alice)
 	victim := c.nodes[3]
 	c.tamper = func(_ *node, _ wire.Principal, m wire.Message) []wire.Message { return []wire.Message{m} }
 	c.route = func(e envelope) []int64 {

@@ -112,7 +112,7 @@ func Run(o Options) (Stats, *Failure) {
 		p.chaining = !o.Siege && o.Seed%chainEvery == 0
 	}
 	timed := p.siege != nil || p.blameless // these compare calls, which must be alike
-	p.core.LeaveGaps = !timed && p.secret>>25%8 > 0
+	p.paged = !timed && p.secret>>25%8 > 0
 	if p.secret>>35%4 == 0 {
 		p.blamesTo = audience(p.secret >> 37 % uint64(nobody))
 		p.blaming = true
