@@ -29,7 +29,7 @@ type Cache struct {
 	piecesMax uint64       // their memory, in bytes
 }
 
-// NewCache returns an empty copy.
+// NewCache returns an empty cache.
 func NewCache() *Cache {
 	c := &Cache{piecesMax: AheadMax}
 	c.Clear()
@@ -44,14 +44,14 @@ func (c *Cache) Clear() {
 	}
 }
 
-// Len returns the number of pairs in the copy, and Size their size in bytes.
+// Len returns the number of pairs in the cache, and Size their size in bytes.
 func (c *Cache) Len() uint64 { return c.tree.Reader().Len() }
 
 // Size is described at Len.
 func (c *Cache) Size() uint64 { return c.tree.Reader().Size() }
 
-// Fill takes the result of what an Attempt has asked for. may decides which objects the copy takes. After a malformed result the
-// copy must be cleared: ok is false.
+// Fill takes the result of what an Attempt has asked for. may decides which objects the cache takes. After a malformed result the
+// cache must be cleared: ok is false.
 func (c *Cache) Fill(a *fsop.Fill, r *fsop.ObserveResult, may func(ino uint64) bool) (ok bool) {
 	if !c.begun && a.Begin {
 		c.begin(r)
@@ -96,7 +96,7 @@ func (c *Cache) renew(ino uint64, record []byte, whole bool) {
 	}
 }
 
-// begin takes what Fill.Begin has brought. If the feature level is too old or too new for a copy, it
+// begin takes what Fill.Begin has brought. If the feature level is too old or too new for a cache, it
 // takes the first one, under which it answers nothing and asks for nothing.
 func (c *Cache) begin(r *fsop.ObserveResult) {
 	if r.Status == fsop.EBADOP || r.FeatureLevel > fsop.LevelNewest {
@@ -121,7 +121,7 @@ func (c *Cache) begin(r *fsop.ObserveResult) {
 	})
 }
 
-// Drop removes an object from the copy. 0 stands for what Fill.Begin has brought.
+// Drop removes an object from the cache. 0 stands for what Fill.Begin has brought.
 func (c *Cache) Drop(ino uint64) {
 	if ino == 0 {
 		c.begun, c.hidden = false, ""
@@ -135,19 +135,19 @@ func (c *Cache) Drop(ino uint64) {
 	c.pieces.Drop(ino)
 }
 
-// Taking says what a copy does with a change to an object.
+// Taking says what a cache does with a change to an object.
 type Taking int
 
 // The ways to take a change.
 const (
 	Take   Taking = iota
 	Ignore        // the object stays as it is
-	Drop          // the copy no longer has the object
+	Drop          // the cache no longer has the object
 	AsFile        // for Contents: as their file
 )
 
 // Apply takes what op has changed, as described by FS.Effects. take decides for each object, and for each file's Contents. gone is told
-// the objects that no longer exist, whatever take said. After a malformed description the copy must be cleared: ok is false.
+// the objects that no longer exist, whatever take said. After a malformed description the cache must be cleared: ok is false.
 func (c *Cache) Apply(op *fsop.Op, description []byte, take func(ino uint64) Taking, gone func(ino uint64)) (ok bool) {
 	decisions := make(map[uint64]Taking)
 	return layout.Facts(description, func(k tree.Key, value []byte) {
@@ -198,7 +198,7 @@ func (c *Cache) inode(ino uint64) (n inodes.Inode, known bool) {
 	return n, known
 }
 
-// noteEmpty notes that the copy has all entries of a directory because there are none.
+// noteEmpty notes that the cache has all entries of a directory because there are none.
 func (c *Cache) noteEmpty(n *inodes.Inode) {
 	if n.Type == fsop.TypeDirectory && n.Size == 0 {
 		c.tree.DeleteRange(layout.EntryRange(n.Ino, 0))
@@ -206,12 +206,12 @@ func (c *Cache) noteEmpty(n *inodes.Inode) {
 	}
 }
 
-// partial is a Copy as queries see it. Its methods implement inodes.Partial, and are not for the Copy's users.
+// partial is a Cache as queries see it. Its methods implement inodes.Partial, and are not for the Cache's users.
 type partial struct{ *Cache }
 
 func (c partial) HasEntries(dir uint64) bool { return c.whole[dir] }
 
 func (c partial) HasPages(ino uint64) bool { return c.filled[ino] }
 
-// nobody has no settings, and so admits every front end. Replicas tell a Copy nothing unless they admit it.
+// nobody has no settings, and so admits every front end. Replicas tell a Cache nothing unless they admit it.
 var nobody member.Roster

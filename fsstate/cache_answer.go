@@ -12,22 +12,22 @@ import (
 // entriesForLookup bounds what is read of a directory to look up one name in it, in bytes.
 const entriesForLookup = 64 << 10
 
-// Outcome says what a Copy can do about an operation.
+// Outcome says what a Cache can do about an operation.
 type Outcome int
 
 // The outcomes.
 const (
 	Unanswered Outcome = iota // only the replicas can answer
-	Answered                  // the copy has answered
-	Learnable                 // the copy may answer once it has learned more
+	Answered                  // the cache has answered
+	Learnable                 // the cache may answer once it has learned more
 )
 
-// Attempt is what a Copy has made of an operation. The zero value is Unanswered.
+// Attempt is what a Cache has made of an operation. The zero value is Unanswered.
 type Attempt struct {
 	Outcome Outcome
 	Result  fsop.Result     // if Answered; the caller must not change it
 	Learn   *fsop.Fill      // if Learnable
-	On      []fsop.Relative // the objects that the copy has looked at, whatever the outcome
+	On      []fsop.Relative // the objects that the cache has looked at, whatever the outcome
 }
 
 // Attempt tries to answer a front end's operation.
@@ -55,7 +55,7 @@ func (c *Cache) Attempt(via fsop.FrontEnd, op *fsop.Op) Attempt {
 	return Attempt{Outcome: Learnable, Learn: learn, On: d.Read}
 }
 
-// covers reports whether the copy can answer an operation, at least after a Fill.
+// covers reports whether the cache can answer an operation, at least after a Fill.
 func (c *Cache) covers(op *fsop.Op) bool {
 	if !op.CacheMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil {
 		return false
@@ -66,7 +66,7 @@ func (c *Cache) covers(op *fsop.Op) bool {
 	switch a := op.Args.(type) {
 	case *fsop.Read: // the result of the read itself will help: see LearnContents and LearnPiece
 		return c.filled[a.Object.Ino] || c.pieces.Holds(a.Object.Ino)
-	case *fsop.Lookup: // the copy knows nothing of snapshots
+	case *fsop.Lookup: // the cache knows nothing of snapshots
 		return a.Name != fsop.SnapshotDir && a.Name != c.hidden
 	}
 	return true
@@ -92,7 +92,7 @@ func (c *Cache) wanted(op *fsop.Op) *fsop.Fill {
 	return ask
 }
 
-// narrow leaves out the entries that the copy has or cannot get, given an incomplete result and the
+// narrow leaves out the entries that the cache has or cannot get, given an incomplete result and the
 // inodes that were missing for it. helps is false if the operation itself is the better question.
 func (c *Cache) narrow(ask *fsop.Fill, incomplete fsop.Result, missing []uint64) (_ *fsop.Fill, helps bool) {
 	dir := ask.Object.Ino
@@ -121,7 +121,7 @@ func (c *Cache) worn(dir uint64) bool {
 	return c.missed[dir] > n.Size/sizePerMiss+1
 }
 
-// lacksTarget reports whether the copy knows a symbolic link without its target. A change to an unknown link, such as a
+// lacksTarget reports whether the cache knows a symbolic link without its target. A change to an unknown link, such as a
 // Rename, describes only its attributes.
 func (c *Cache) lacksTarget(args fsop.Args) bool {
 	a, ok := args.(*fsop.ReadLink)

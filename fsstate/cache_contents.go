@@ -6,11 +6,11 @@ import (
 	"bfsd/fsstate/internal/layout"
 )
 
-// ContentsMax is the size of the largest file whose contents a Copy keeps. A small file takes one round to the replicas,
+// ContentsMax is the size of the largest file whose contents a Cache keeps. A small file takes one round to the replicas,
 // whatever the network's speed; of a large one the bytes count.
 const ContentsMax = fsop.SmallFileMax
 
-// Contents is the number under which the owner of a Copy keeps account of a file's contents, apart from its attributes.
+// Contents is the number under which the owner of a Cache keeps account of a file's contents, apart from its attributes.
 func Contents(ino uint64) uint64 { return ino | 1<<63 }
 
 // newContents reports whether an operation may have given a file that it changed other contents. A Write is not meant.
@@ -49,7 +49,7 @@ func (c *Cache) applyContents(op *fsop.Op, n *inodes.Inode, file Taking, take fu
 	}
 }
 
-// writeSmall applies a Write to the contents of a small file, if the copy has them.
+// writeSmall applies a Write to the contents of a small file, if the cache has them.
 func (c *Cache) writeSmall(n *inodes.Inode, op *fsop.Op) {
 	w := op.Args.(*fsop.Write)
 	switch {
@@ -72,7 +72,7 @@ func (c *Cache) dropSmall(ino uint64) {
 	}
 }
 
-// LearnContents takes the result of a Read if it has all of a small file. may decides whether the copy takes it.
+// LearnContents takes the result of a Read if it has all of a small file. may decides whether the cache takes it.
 func (c *Cache) LearnContents(a *fsop.Read, r *fsop.ReadResult, may func(ino uint64) bool) {
 	if a.Object.InSnapshot() || a.Offset != 0 || r.Status != fsop.OK || !r.EOF || r.Attr != nil && r.Attr.Nlink == 0 || len(r.Data) > ContentsMax || !may(Contents(a.Object.Ino)) {
 		return

@@ -10,13 +10,13 @@ import (
 )
 
 // A directory may be too large for an Observe. Programs that list it ask about each file next, so a
-// Copy keeps what the listings bring.
+// Cache keeps what the listings bring.
 
-// listedFrom is the size of a directory from which on its listings are meant for a Copy. Smaller
+// listedFrom is the size of a directory from which on its listings are meant for a Cache. Smaller
 // ones fit into an Observe, so they are only listed by the replicas while others keep changing them.
 const listedFrom = 16 << 10
 
-// listed returns the entries of a listing that a Copy takes.
+// listed returns the entries of a listing that a Cache takes.
 func listed(a *fsop.ReadDir, r *fsop.ReadDirResult) iter.Seq[*fsop.DirEntry] {
 	return func(yield func(*fsop.DirEntry) bool) {
 		if r.Status != fsop.OK || a.Dir.InSnapshot() || r.Dir == nil || r.Dir.Size < listedFrom {
@@ -36,7 +36,7 @@ func listed(a *fsop.ReadDir, r *fsop.ReadDirResult) iter.Seq[*fsop.DirEntry] {
 func complete(e *fsop.DirEntry) bool { return e.Attr != nil && fsop.Bare(e.Attr) }
 
 // LearnListing takes the result of a ReadDir. part decides whether the directory takes the entries,
-// and may which of their inodes the copy takes.
+// and may which of their inodes the cache takes.
 func (c *Cache) LearnListing(a *fsop.ReadDir, r *fsop.ReadDirResult, part, may func(ino uint64) bool) {
 	region, _ := c.tree.Get(layout.RegionKey(a.Dir.Ino))
 	region = bytes.Clone(region)

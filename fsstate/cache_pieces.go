@@ -7,10 +7,10 @@ import (
 )
 
 // AheadMax is the memory that readers of large files need, in bytes: it has room for several, each
-// some pieces ahead. A Copy keeps as much of large files, unless LimitPieces says otherwise.
+// some pieces ahead. A Cache keeps as much of large files, unless LimitPieces says otherwise.
 const AheadMax = 16 << 20
 
-// pieceMin is the size of the smallest read that a Copy keeps: a sector. Smaller ones would be mostly
+// pieceMin is the size of the smallest read that a Cache keeps: a sector. Smaller ones would be mostly
 // index.
 const pieceMin = 512
 
@@ -34,7 +34,7 @@ func IsPiece(a *fsop.Read, r *fsop.ReadResult) bool {
 }
 
 // LearnPiece takes the result of reading a part of a large file, and drops the parts that were used
-// least recently if there are too many. The copy keeps the result. may decides whether the copy
+// least recently if there are too many. The cache keeps the result. may decides whether the cache
 // takes it. The result must show all changes to the file that Apply has taken.
 func (c *Cache) LearnPiece(a *fsop.Read, r *fsop.ReadResult, may func(ino uint64) bool) {
 	ino, size := a.Object.Ino, uint64(len(r.Data))
@@ -61,7 +61,7 @@ func (c *Cache) LimitPieces(most uint64) {
 // PieceBytes returns the memory that parts of large files take. Size does not count it.
 func (c *Cache) PieceBytes() uint64 { return c.pieces.Bytes() }
 
-// HasPiece reports whether the copy has a part of a large file.
+// HasPiece reports whether the cache has a part of a large file.
 func (c *Cache) HasPiece(ino, from, to uint64) bool { return c.pieces.Has(ino, from, to) }
 
 // dropWritten drops the pages that a Write or a bundle of them may have changed. Any of its writes may
@@ -88,7 +88,7 @@ func (c *Cache) dropWritten(ino uint64, op *fsop.Op) {
 // Piece returns count bytes of a file at offset if a single piece has them, otherwise nil.
 func (c partial) Piece(ino, offset, count uint64) []byte { return c.pieces.Slice(ino, offset, count) }
 
-// ReadPieces copies a file's bytes at offset to data, and reports whether the copy has them all.
+// ReadPieces copies a file's bytes at offset to data, and reports whether the cache has them all.
 func (c partial) ReadPieces(ino, offset uint64, data []byte) bool {
 	return c.pieces.Read(ino, offset, data)
 }

@@ -11,7 +11,7 @@ import (
 	"bfsd/fsstate/fsop"
 )
 
-// largeCopied makes a file of n bytes, and a copy that knows its attributes. always lets the copy take everything.
+// largeCopied makes a file of n bytes, and a cache that knows its attributes. always lets the cache take everything.
 func largeCopied(t *testing.T, n int) (w *world, c *Cache, file fsop.Handle) {
 	t.Helper()
 	w = newWorld(t, Config{FeatureLevel: fsop.LevelNewest})
@@ -32,7 +32,7 @@ func largeCopied(t *testing.T, n int) (w *world, c *Cache, file fsop.Handle) {
 
 func always(uint64) bool { return true }
 
-func TestACopyAnswersReadsFromPieces(t *testing.T) {
+func TestACacheAnswersReadsFromPieces(t *testing.T) {
 	const piece, size = 128 << 10, 1<<20 + 100
 	w, c, file := largeCopied(t, size)
 	query := func(offset uint64, count uint32) (op *fsop.Op, result []byte) {
@@ -64,9 +64,9 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 		got := c.Attempt(fsop.FirstGateway, op).Result
 		switch {
 		case !test.known && got != nil:
-			t.Errorf("%s: the copy answers, but lacks bytes", test.name)
+			t.Errorf("%s: the cache answers, but lacks bytes", test.name)
 		case test.known && !same(got, want):
-			t.Errorf("%s: the copy does not answer like the file system", test.name)
+			t.Errorf("%s: the cache does not answer like the file system", test.name)
 		}
 	}
 
@@ -81,19 +81,19 @@ func TestACopyAnswersReadsFromPieces(t *testing.T) {
 	change(&fsop.SetAttr{Object: file, Set: fsop.SetAttrs{Mode: &mode}})
 	op, want := query(piece, piece)
 	if got := c.Attempt(fsop.FirstGateway, op).Result; !same(got, want) {
-		t.Error("after a change of the file's mode, the copy does not answer like the file system")
+		t.Error("after a change of the file's mode, the cache does not answer like the file system")
 	}
 	change(&fsop.Write{Object: file, Offset: piece, Data: []byte("new")})
 	if got := c.Attempt(fsop.FirstGateway, op).Result; got != nil {
-		t.Error("after a write, the copy answers from old pieces")
+		t.Error("after a write, the cache answers from old pieces")
 	}
 	op, want = query(piece+fsop.PageSize, piece)
 	if got := c.Attempt(fsop.FirstGateway, op).Result; !same(got, want) {
-		t.Error("after a write, the copy does not answer about the other pages like the file system")
+		t.Error("after a write, the cache does not answer about the other pages like the file system")
 	}
 	change(&fsop.Deallocate{Object: file, Offset: 2 * piece, Length: 1})
 	if got := c.Attempt(fsop.FirstGateway, op).Result; got != nil {
-		t.Error("after a hole was punched, the copy answers from old pieces")
+		t.Error("after a hole was punched, the cache answers from old pieces")
 	}
 }
 
@@ -121,7 +121,7 @@ func TestABundleTakesThePagesOfAllItsWrites(t *testing.T) {
 	}
 }
 
-// A front end asks its copy first for each piece of a large file. A miss must not make as much garbage as the read itself.
+// A front end asks its cache first for each piece of a large file. A miss must not make as much garbage as the read itself.
 func TestAMissTakesNoRoomForItsResult(t *testing.T) {
 	w, c, file := largeCopied(t, 2*fsop.IOMax)
 	first := &fsop.Read{Object: file, Offset: 0, Count: fsop.IOMax}
@@ -132,18 +132,18 @@ func TestAMissTakesNoRoomForItsResult(t *testing.T) {
 	got := c.Attempt(fsop.FirstGateway, &fsop.Op{Args: &fsop.Read{Object: file, Offset: fsop.IOMax / 2, Count: fsop.IOMax}}).Result
 	runtime.ReadMemStats(&after)
 	if taken := after.TotalAlloc - before.TotalAlloc; got != nil || taken > fsop.IOMax/2 {
-		t.Errorf("the copy answers: %t, and takes %d bytes", got != nil, taken)
+		t.Errorf("the cache answers: %t, and takes %d bytes", got != nil, taken)
 	}
 }
 
 // Reads of many large files must not fill a front end's memory.
-func TestACopyKeepsFewPieces(t *testing.T) {
+func TestACacheKeepsFewPieces(t *testing.T) {
 	_, c, file := largeCopied(t, 1<<20)
 	for i := range 3 * AheadMax / fsop.IOMax {
 		result := &fsop.ReadResult{Attr: &fsop.Attr{Type: fsop.TypeRegular, Nlink: 1, Size: 1 << 30}, Data: make([]byte, fsop.IOMax)}
 		c.LearnPiece(&fsop.Read{Object: file, Offset: uint64(i) * fsop.IOMax, Count: fsop.IOMax}, result, always)
 	}
 	if size := c.PieceBytes(); size > AheadMax || size < AheadMax/2 {
-		t.Errorf("the copy keeps %d bytes, want almost %d", size, AheadMax)
+		t.Errorf("the cache keeps %d bytes, want almost %d", size, AheadMax)
 	}
 }

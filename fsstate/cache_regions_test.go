@@ -11,13 +11,13 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// A front end's copy applies a policy with several exported directories like the file system, for every machine, also while others
+// A front end's cache applies a policy with several exported directories like the file system, for every machine, also while others
 // change files.
-func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
+func TestACacheKeepsToExportsOfSubdirectories(t *testing.T) {
 	tier.Slow(t)
 	answered := 0
 	for seed := range uint64(40) {
-		c := newCopying(randChooser{rand.New(rand.NewPCG(seed, 9)), t})
+		c := newCaching(randChooser{rand.New(rand.NewPCG(seed, 9)), t})
 		for range 120 {
 			c.step()
 		}
@@ -44,7 +44,7 @@ func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
 			t.Fatal(s, exports)
 		}
 		c.fs.Effects(true)
-		c.copy = NewCache()
+		c.cache = NewCache()
 		for i := range 600 {
 			c.ask(fsop.FirstGateway, []string{"10.0.0.1", "11.0.0.1", "12.0.0.1"}[i%3])
 			if i%4 > 0 {
@@ -53,8 +53,8 @@ func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
 			op := &fsop.Op{Cred: c.cred(), Machine: "10.0.0.1", Args: c.args()}
 			c.fs.ExecuteFrom(fsop.FirstGateway, fsop.EncodeOp(op), fsop.Time(1e9+i))
 			if _, rules, what := c.fs.Effects(true); rules {
-				c.copy.Clear()
-			} else if !c.copy.Apply(op, what, func(uint64) Taking { return Take }, func(uint64) {}) {
+				c.cache.Clear()
+			} else if !c.cache.Apply(op, what, func(uint64) Taking { return Take }, func(uint64) {}) {
 				t.Fatal("malformed")
 			}
 		}
@@ -64,7 +64,7 @@ func TestACopyKeepsToExportsOfSubdirectories(t *testing.T) {
 }
 
 // A file has names in two exports, and belongs to the first until it loses its name there.
-func TestACopyForgetsTheExportOfAFileThatLosesAName(t *testing.T) {
+func TestACacheForgetsTheExportOfAFileThatLosesAName(t *testing.T) {
 	w := newWorld(t, Config{FeatureLevel: fsop.LevelNewest})
 	open, closed := w.mkdir(superuser, w.root(), "open", 0o777), w.mkdir(superuser, w.root(), "closed", 0o777)
 	file := w.create(superuser, open, "file", 0o644)
@@ -77,14 +77,14 @@ func TestACopyForgetsTheExportOfAFileThatLosesAName(t *testing.T) {
 	c, fill, stat := NewCache(), &fsop.Fill{Object: file, Begin: true}, &fsop.Op{Args: &fsop.GetAttr{Object: file}}
 	c.Fill(fill, w.fs.view().observe(fsop.FirstGateway, fill), func(uint64) bool { return true })
 	if got := c.Attempt(fsop.FirstGateway, stat).Result; got == nil || got.Code() != fsop.OK {
-		t.Fatalf("with all names the copy answers %+v", got)
+		t.Fatalf("with all names the cache answers %+v", got)
 	}
 	remove := &fsop.Op{Args: &fsop.Remove{Dir: open, Name: "file"}}
 	w.fs.ExecuteFrom(fsop.FirstGateway, fsop.EncodeOp(remove), 1e9)
 	_, _, what := w.fs.Effects(true)
 	c.Apply(remove, what, func(uint64) Taking { return Take }, func(uint64) {})
 	if got := c.Attempt(fsop.FirstGateway, stat).Result; got != nil {
-		t.Errorf("without the name in its export the copy answers %+v", got)
+		t.Errorf("without the name in its export the cache answers %+v", got)
 	}
 }
 

@@ -12,22 +12,22 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// copying checks a Copy against the file system from which it learns.
-type copying struct {
+// caching checks a Cache against the file system from which it learns.
+type caching struct {
 	*history
-	copy     *Cache
+	cache    *Cache
 	answered int
 	contents int // of these, those from a file's contents
-	refused  int // questions that the copy could not answer even after learning
+	refused  int // questions that the cache could not answer even after learning
 }
 
-// newCopying begins at a feature level that is served.
-func newCopying(c chooser) *copying {
-	return &copying{history: historyFrom(c, fsop.LevelOldest, fsop.LevelNewest)}
+// newCaching begins at a feature level that is served.
+func newCaching(c chooser) *caching {
+	return &caching{history: historyFrom(c, fsop.LevelOldest, fsop.LevelNewest)}
 }
 
-// change runs an operation, and lets the copy take its effects. Now and then the copy has to drop something.
-func (c *copying) change() {
+// change runs an operation, and lets the cache take its effects. Now and then the cache has to drop something.
+func (c *caching) change() {
 	cred, args := c.cred(), c.args()
 	c.history.run(cred, args)
 	names, rules, what := c.fs.Effects(true)
@@ -35,10 +35,10 @@ func (c *copying) change() {
 		c.fatalf("an operation that changed nothing has effects: %x", what)
 	}
 	if rules || c.intn("forget", 500) == 0 {
-		c.copy.Clear()
+		c.cache.Clear()
 		return
 	}
-	if !c.copy.Apply(&fsop.Op{Args: args}, what, func(uint64) Taking {
+	if !c.cache.Apply(&fsop.Op{Args: args}, what, func(uint64) Taking {
 		if c.intn("out of order", 50) == 0 {
 			return Drop
 		}
@@ -48,8 +48,8 @@ func (c *copying) change() {
 	}
 }
 
-// ask compares the copy's answer to a random question with the file system's.
-func (c *copying) ask(via fsop.FrontEnd, machine string) {
+// ask compares the cache's answer to a random question with the file system's.
+func (c *caching) ask(via fsop.FrontEnd, machine string) {
 	var args fsop.Args
 	switch c.intn("question", 7+2*int(c.fs.FeatureLevel()/fsop.LevelXattrs)+int(c.fs.FeatureLevel()/fsop.LevelACL)) {
 	case 9:
@@ -74,15 +74,15 @@ func (c *copying) ask(via fsop.FrontEnd, machine string) {
 	}
 	op := &fsop.Op{Cred: c.cred(), Machine: machine, Args: args}
 	want, ok := c.fs.QueryFrom(via, fsop.EncodeOp(op))
-	if ask := c.copy.Attempt(via, op).Learn; ask != nil {
+	if ask := c.cache.Attempt(via, op).Learn; ask != nil {
 		c.learn(via, ask)
 	}
-	got := c.copy.Attempt(via, op).Result
+	got := c.cache.Attempt(via, op).Result
 	if got == nil {
 		c.refused++
 		if a, read := args.(*fsop.Read); read {
 			r, _ := fsop.DecodeResult(fsop.KindRead, want)
-			c.copy.LearnContents(a, r.(*fsop.ReadResult), func(uint64) bool { return c.intn("outdated", 20) > 0 })
+			c.cache.LearnContents(a, r.(*fsop.ReadResult), func(uint64) bool { return c.intn("outdated", 20) > 0 })
 		}
 		return
 	}
@@ -92,12 +92,12 @@ func (c *copying) ask(via fsop.FrontEnd, machine string) {
 	c.answered++
 	if !ok || !bytes.Equal(fsop.EncodeResult(got), want) {
 		w, _ := fsop.DecodeResult(args.Kind(), want)
-		c.fatalf("%T %+v: the copy answers\n%+v, the file system\n%+v", args, args, got, w)
+		c.fatalf("%T %+v: the cache answers\n%+v, the file system\n%+v", args, args, got, w)
 	}
 }
 
-// learn fills the copy.
-func (c *copying) learn(via fsop.FrontEnd, ask *fsop.Fill) {
+// learn fills the cache.
+func (c *caching) learn(via fsop.FrontEnd, ask *fsop.Fill) {
 	if c.intn("names only", 2) == 0 {
 		ask.Entries = 0
 	}
@@ -106,13 +106,13 @@ func (c *copying) learn(via fsop.FrontEnd, ask *fsop.Fill) {
 	if err != nil {
 		c.fatalf("%v", err)
 	}
-	if !c.copy.Fill(ask, r.(*fsop.ObserveResult), func(uint64) bool { return c.intn("outdated", 20) > 0 }) {
+	if !c.cache.Fill(ask, r.(*fsop.ObserveResult), func(uint64) bool { return c.intn("outdated", 20) > 0 }) {
 		c.fatalf("the answer %+v is malformed", r)
 	}
 }
 
-func (c *copying) run(steps int) {
-	c.copy = NewCache()
+func (c *caching) run(steps int) {
+	c.cache = NewCache()
 	for range steps {
 		c.change()
 		for range 3 {
@@ -121,24 +121,24 @@ func (c *copying) run(steps int) {
 	}
 }
 
-// A copy that takes all changes, and learns what it lacks, answers like the file system.
-func TestACopyAnswersLikeTheFileSystem(t *testing.T) {
+// A cache that takes all changes, and learns what it lacks, answers like the file system.
+func TestACacheAnswersLikeTheFileSystem(t *testing.T) {
 	tier.Slow(t)
-	var all copying
+	var all caching
 	seeds := tier.Pick(4, 20)
 	for seed := range uint64(seeds) {
-		c := newCopying(randChooser{rand.New(rand.NewPCG(seed, 7)), t})
+		c := newCaching(randChooser{rand.New(rand.NewPCG(seed, 7)), t})
 		c.run(1000)
 		all.answered, all.refused, all.contents = all.answered+c.answered, all.refused+c.refused, all.contents+c.contents
 	}
 	t.Logf("%d answers, %d of them from files' contents, %d questions left to the file system", all.answered, all.contents, all.refused)
 	if all.answered < 2*all.refused || all.contents < 50*seeds {
-		t.Errorf("the copy answered %d questions, %d of them from files' contents, and left %d", all.answered, all.contents, all.refused)
+		t.Errorf("the cache answered %d questions, %d of them from files' contents, and left %d", all.answered, all.contents, all.refused)
 	}
 }
 
 // The description of a change to a symbolic link does not have its target.
-func TestACopyDoesNotInventALinksTarget(t *testing.T) {
+func TestACacheDoesNotInventALinksTarget(t *testing.T) {
 	w := newWorld(t, Config{FeatureLevel: fsop.LevelNewest})
 	root := w.root()
 	link := w.fs.Apply(&fsop.Op{Args: &fsop.Symlink{Dir: root, Name: "link", Target: "target"}}, 1).(*fsop.CreateResult).Object
@@ -155,30 +155,30 @@ func TestACopyDoesNotInventALinksTarget(t *testing.T) {
 	attempt := c.Attempt(fsop.FirstGateway, read)
 	got, ask := attempt.Result, attempt.Learn
 	if got != nil || ask == nil {
-		t.Fatalf("the copy answers %+v although it does not know the target", got)
+		t.Fatalf("the cache answers %+v although it does not know the target", got)
 	}
 	learn(ask)
 	want, _ := w.fs.QueryOwn(fsop.EncodeOp(read))
 	got = c.Attempt(fsop.FirstGateway, read).Result
 	if got == nil || !bytes.Equal(fsop.EncodeResult(got), want) {
-		t.Errorf("the copy answers %+v, the file system %x", got, want)
+		t.Errorf("the cache answers %+v, the file system %x", got, want)
 	}
 }
 
-func TestRapidCopy(t *testing.T) {
+func TestRapidCache(t *testing.T) {
 	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
-		c := newCopying(rapidChooser{t})
+		c := newCaching(rapidChooser{t})
 		c.run(rapid.IntRange(1, 100).Draw(t, "steps"))
 	})
 }
 
-// A copy applies the export policy like the file system, and learns nothing that its front end may not see.
-func TestACopyKeepsToTheExports(t *testing.T) {
+// A cache applies the export policy like the file system, and learns nothing that its front end may not see.
+func TestACacheKeepsToTheExports(t *testing.T) {
 	tier.Slow(t)
 	for _, squash := range []fsop.Squash{fsop.SquashNone, fsop.SquashRoot, fsop.SquashAll} {
 		for seed := range uint64(6) {
-			c := newCopying(randChooser{rand.New(rand.NewPCG(seed, 8)), t})
+			c := newCaching(randChooser{rand.New(rand.NewPCG(seed, 8)), t})
 			for range 50 {
 				c.step()
 			}
@@ -191,7 +191,7 @@ func TestACopyKeepsToTheExports(t *testing.T) {
 				if s := c.fs.admin.StorePolicy(fsop.Policy{Exports: export}); s != fsop.OK {
 					t.Fatal(s)
 				}
-				c.copy = NewCache()
+				c.cache = NewCache()
 				c.answered = 0
 				for range 300 {
 					c.ask(fsop.FirstGateway, "10.0.0.1")
@@ -205,8 +205,8 @@ func TestACopyKeepsToTheExports(t *testing.T) {
 	}
 }
 
-// FuzzCopy gives a copy arbitrary descriptions, and asks it everything. Its answers may be wrong, but it must not panic.
-func FuzzCopy(f *testing.F) {
+// FuzzCache gives a cache arbitrary descriptions, and asks it everything. Its answers may be wrong, but it must not panic.
+func FuzzCache(f *testing.F) {
 	w := newWorld(f, Config{FeatureLevel: fsop.LevelNewest})
 	root := w.root()
 	dir := w.mkdir(alice, root, "dir", 0o755)

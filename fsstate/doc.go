@@ -8,7 +8,7 @@
 //
 // The state is one tree (internal/base/tree). Each table in it has one owner among the packages in
 // internal, which ARCHITECTURE.md draws. This package owns no keys: it holds the tables, leads each
-// operation to its own, and writes to the tree only to load a state or fill a [Copy].
+// operation to its own, and writes to the tree only to load a state or fill a [Cache].
 //
 // Start reading at [Op] and [Result], then call.go, through which every operation goes.
 package fsstate

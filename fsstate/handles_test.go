@@ -23,7 +23,7 @@ func computedHandle(ino uint64) fsop.Handle {
 	return fsop.Handle{Ino: ino, Gen: layout.Generation(&seed, ino)}
 }
 
-// upgradedWorld has /closed/file from the first rules, and the newest rules in force.
+// upgradedWorld has /closed/file from level 1, and the newest level in force.
 func upgradedWorld(t *testing.T) (w *world, dir, file fsop.Handle) {
 	t.Helper()
 	w = newWorld(t, Config{Signed: hashSigned})

@@ -9,9 +9,9 @@ import (
 	"bfsd/fsstate/internal/layout"
 )
 
-// Under the first rules the superblock must have the bytes that commit ee8dc4c gives it, or roots would differ between releases
+// At level 1 the superblock must have the bytes that commit ee8dc4c gives it, or roots would differ between releases
 // in one group.
-func TestTheFirstRulesLeaveNoTrace(t *testing.T) {
+func TestLevel1LeavesNoTrace(t *testing.T) {
 	s := layout.Super{Last: 1, NextIno: 2, Seed: fsop.Seed{3}, FeatureLevel: fsop.LevelFirst}
 	b := s.Encode()
 	if len(b) != 120 || binary.BigEndian.Uint64(b) != 0x6266736400000002 || b[88] != 3 {
@@ -23,12 +23,12 @@ func TestTheFirstRulesLeaveNoTrace(t *testing.T) {
 	}
 }
 
-func TestLaterRulesAreInTheSuperblock(t *testing.T) {
+func TestLaterLevelsAreInTheSuperblock(t *testing.T) {
 	later := layout.Super{Last: 1, NextIno: 2, Seed: fsop.Seed{3}, FeatureLevel: fsop.LevelNewest + 1}
 	b := later.Encode()
 	var old *fsop.LevelError
 	if err := new(layout.Super).Decode(b); !errors.As(err, &old) || old.FeatureLevel != fsop.LevelNewest+1 {
-		t.Errorf("a state with unsupported rules: %v", err)
+		t.Errorf("a state with an unsupported level: %v", err)
 	}
 	if err := new(layout.Super).Decode(append(b, 1, 2, 3)); !errors.As(err, &old) {
 		t.Errorf("one with a longer record: %v", err)
@@ -42,15 +42,15 @@ func TestLaterRulesAreInTheSuperblock(t *testing.T) {
 	before := fs.Snapshot()
 	err := fs.Load(func(yield func(key, value []byte) bool) { yield(make([]byte, 16), b) })
 	if !errors.As(err, &old) || fs.Snapshot().Root() != before.Root() {
-		t.Errorf("loading a state with unsupported rules: %v", err)
+		t.Errorf("loading a state with an unsupported level: %v", err)
 	}
 }
 
-func TestRulesAreNeverLowered(t *testing.T) {
+func TestTheLevelIsNeverLowered(t *testing.T) {
 	fs := New(Config{FeatureLevel: fsop.LevelNewest})
 	fs.Raise(fsop.LevelFirst)
 	fs.Raise(0)
 	if fs.FeatureLevel() != fsop.LevelNewest || fs.Snapshot().FeatureLevel() != fsop.LevelNewest {
-		t.Errorf("the rules have version %d", fs.FeatureLevel())
+		t.Errorf("the level is %d", fs.FeatureLevel())
 	}
 }

@@ -35,10 +35,10 @@ func wantMembers(t *testing.T, fs *FS, want ...fsop.Member) {
 	}
 }
 
-func mustOrder(t *testing.T, fs *FS, key string, o fsop.SettingsCommand) {
+func mustSetSettings(t *testing.T, fs *FS, key string, o fsop.SettingsCommand) {
 	t.Helper()
 	o.Replaces = fs.Settings().Version
-	if r := orderSettings(t, fs, key, &o); r.Status != fsop.OK {
+	if r := sendSettings(t, fs, key, &o); r.Status != fsop.OK {
 		t.Fatalf("%+v: %+v", o, r)
 	}
 }
@@ -65,7 +65,7 @@ func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			fs := afterFiles(t, fsop.LevelSignedMembers-1, with(gateway, deleted, operator), configured)
 			fs.Raise(fsop.LevelNewest)
-			mustOrder(t, fs, "k102", fsop.SettingsCommand{Add: []fsop.Member{rescue, laptop}})
+			mustSetSettings(t, fs, "k102", fsop.SettingsCommand{Add: []fsop.Member{rescue, laptop}})
 			vote(t, fs, with(gateway, operator, rescue, laptop), 0, 1, 2, 3)
 			voteAt(t, fs, noon, file, 0, 1, 2, 3)
 			wantMembers(t, fs, gateway, operator, rescue, laptop)
@@ -76,7 +76,7 @@ func TestNoFileChangesAMemberWhileThereIsAnOperator(t *testing.T) {
 	}
 }
 
-// newestWith returns a state of the newest rules with the members of a file.
+// newestWith returns a state of the newest level with the members of a file.
 func newestWith(t *testing.T, file fsop.Configuration) *FS {
 	t.Helper()
 	fs := withoutSettings(fsop.LevelNewest)
@@ -110,7 +110,7 @@ func TestARescueReplacesTheOperatorsAndNothingElse(t *testing.T) {
 	heir, laptop := heirOf(7, noon), fsop.Member{ID: 104, Name: "laptop", Key: []byte("k104")}
 	squatter := fsop.Member{ID: fsop.NoFrontEnd - 1, Name: heir.Name, Key: []byte("thief's")}
 	fs := newestWith(t, configured)
-	mustOrder(t, fs, "k102", fsop.SettingsCommand{Add: []fsop.Member{rescue, laptop, squatter}})
+	mustSetSettings(t, fs, "k102", fsop.SettingsCommand{Add: []fsop.Member{rescue, laptop, squatter}})
 	file := with(fsop.Member{ID: 101, Name: "deleted", Key: []byte("k101")}, heir)
 	voteAt(t, fs, noon, file, 0, 1)
 	wantMembers(t, fs, gateway, operator, rescue, laptop, squatter)
@@ -151,7 +151,7 @@ func TestOnlyAFreshRescueCounts(t *testing.T) {
 			fs := newestWith(t, configured)
 			voteAt(t, fs, noon, with(gateway, first), 0, 1, 2)
 			voteAt(t, fs, noon+fsop.Hour, with(gateway, second), 0, 1, 2)
-			mustOrder(t, fs, string(second.Key), fsop.SettingsCommand{Add: []fsop.Member{colleague}})
+			mustSetSettings(t, fs, string(second.Key), fsop.SettingsCommand{Add: []fsop.Member{colleague}})
 			voteAt(t, fs, tc.now, tc.file, 0, 1, 2, 3)
 			wantMembers(t, fs, gateway, second, colleague)
 

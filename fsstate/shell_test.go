@@ -104,11 +104,11 @@ func (w *world) runWords(command string, args []string) {
 	case "expire":
 		w.deleteSnapshots(args...)
 	case "restore": // from the snapshot s
-		order := fsop.RestoreCommand{Snapshot: "s", Path: args[0], Undo: "undo"}
-		if last != order.Path {
-			order.To = last
+		cmd := fsop.RestoreCommand{Snapshot: "s", Path: args[0], Undo: "undo"}
+		if last != cmd.Path {
+			cmd.To = last
 		}
-		w.command(fsop.SnapshotCommand{Restore: &order})
+		w.command(fsop.SnapshotCommand{Restore: &cmd})
 		w.keepUp()
 	case "raise":
 		w.fs.Raise(fsop.FeatureLevel(*number(10)))

@@ -48,7 +48,7 @@ func (s summary) count(e *audit.Entry, machines map[string]string) {
 	t.Last = when
 }
 
-// findSnapshot names a snapshot only if the history is whole from there on, and has no restore
+// findSnapshot names a snapshot only if the audit log is whole from there on, and has no restore
 // before the first change: the snapshot would hold the damage which that has repaired.
 func (t *tally) findSnapshot(all []fsop.SnapshotInfo, h *fsop.AuditLogHead, since fsop.Time, restores audit.Restores) {
 	first := fsop.Time(t.First.UnixNano())

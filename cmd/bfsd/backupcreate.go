@@ -96,7 +96,7 @@ type createdBackup struct {
 	Problems     int    `json:"problems"`      // broken invariants of the file system
 }
 
-func (c backupCreateCmd) print(p *process, done *dump.Exported) error {
+func (c backupCreateCmd) print(p *process, done *dump.Created) error {
 	out := p.stdout
 	if c.Output == "-" { // the archive has gone there
 		out = p.stderr

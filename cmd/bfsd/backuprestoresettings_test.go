@@ -27,11 +27,11 @@ func importHere(t *testing.T, archive string, flags ...string) (_ *config.Cluste
 }
 
 // Both the trusted cluster.toml and that of the backup machine may be the first one.
-func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
+func TestRestoreTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 	tier.Check(t)
 	s, dir, safe := harness.Local(t), t.TempDir(), t.TempDir()
 	s.Init(dir, "--max-bytes", "16MiB")
-	harness.CheckpointFrequently(t, dir) // an export fills the log up to the next checkpoint
+	harness.CheckpointFrequently(t, dir) // a backup fills the log up to the next checkpoint
 	up, _ := harness.StartUp(s, dir)
 	file, first := filepath.Join(dir, "cluster.toml"), filepath.Join(safe, "cluster.toml")
 	if err := os.Link(file, first); err != nil { // commands replace the file
@@ -63,23 +63,23 @@ func TestImportTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 	}
 }
 
-func TestImportHasTheFlagsOfInit(t *testing.T) {
+func TestRestoreHasTheFlagsOfInit(t *testing.T) {
 	tier.Slow(t)
 	for _, flag := range reflect.VisibleFields(reflect.TypeFor[clusterFlags]()) {
 		if own, ok := reflect.TypeFor[backupRestoreCmd]().FieldByName(flag.Name); !ok || own.Tag.Get("default") != flag.Tag.Get("default") {
 			t.Errorf("backup restore lacks %s, or has another default", flag.Name)
 		}
 	}
-	seal := filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(seal, []byte("secret\n"), 0o600); err != nil {
+	passphraseFile := filepath.Join(t.TempDir(), "passphrase")
+	if err := os.WriteFile(passphraseFile, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--listen", "0.0.0.0", "--recovery-period", "1h", "--encrypt", seal)
+	cluster, dir, out := importHere(t, "testdata/backup-1.tar.gz", "--no-trust", "--listen", "0.0.0.0", "--recovery-period", "1h", "--encrypt", passphraseFile)
 	if cluster.Replicas[3].Listen != "0.0.0.0" || cluster.Recovery.PeriodS != 3600 || !strings.Contains(out, "only gateways serve") {
 		t.Errorf("replica %+v, recovery %+v:\n%s", cluster.Replicas[3], cluster.Recovery, out)
 	}
 	for member, want := range map[string]bool{"replica-0": false, "gateway-100": false, "backup-101": true, "operator-102": true} {
-		if got := clusterdir.Sealed(filepath.Join(dir, member, "key")); got != want {
+		if got := clusterdir.IsEncrypted(filepath.Join(dir, member, "key")); got != want {
 			t.Errorf("the key of %s is encrypted: %v, want %v", member, got, want)
 		}
 	}

@@ -150,7 +150,7 @@ func TestInitWritesKeysThatOnlyTheirOwnerCanRead(t *testing.T) {
 	}
 }
 
-func TestASealedKeyNeedsItsPassphrase(t *testing.T) {
+func TestAnEncryptedKeyNeedsItsPassphrase(t *testing.T) {
 	tier.Check(t)
 	dir := t.TempDir()
 	secret := filepath.Join(dir, "passphrase")
@@ -163,10 +163,10 @@ func TestASealedKeyNeedsItsPassphrase(t *testing.T) {
 	}
 	key := filepath.Join(cluster, "gateway-100", "key")
 	if _, err := (keyFlags{}).read(key); err == nil {
-		t.Error("a sealed key was read without its passphrase")
+		t.Error("an encrypted key was read without its passphrase")
 	}
 	if _, err := (keyFlags{PassphraseFile: secret}).read(key); err != nil {
-		t.Errorf("a sealed key was not read with its passphrase: %v", err)
+		t.Errorf("an encrypted key was not read with its passphrase: %v", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestAMissingPassphraseIsNotCalledWrong(t *testing.T) {
 	}
 }
 
-// Operators seal their keys and those of backups, and services still start by themselves.
+// Operators encrypt their keys and those of backups, and services still start by themselves.
 func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
 	tier.Slow(t)
 	dir := filepath.Join(t.TempDir(), "c")
@@ -41,18 +41,18 @@ func TestServicesNeedNoPassphraseOfOperators(t *testing.T) {
 	if code != exit.OK {
 		t.Fatal(errs)
 	}
-	for member, sealed := range map[string]bool{"replica-0": false, "replica-3": false, "gateway-100": false, "backup-101": true, "operator-102": true} {
-		if got := clusterdir.Sealed(filepath.Join(dir, member, "key")); got != sealed {
-			t.Errorf("the key of %s is sealed: %v, want %v", member, got, sealed)
+	for member, encrypted := range map[string]bool{"replica-0": false, "replica-3": false, "gateway-100": false, "backup-101": true, "operator-102": true} {
+		if got := clusterdir.IsEncrypted(filepath.Join(dir, member, "key")); got != encrypted {
+			t.Errorf("the key of %s is encrypted: %v, want %v", member, got, encrypted)
 		}
 	}
 	if n := strings.Count(out, "--passphrase-file"); n != 2 {
-		t.Errorf("%d of the printed commands open a sealed key, want 2:\n%s", n, out)
+		t.Errorf("%d of the printed commands open an encrypted key, want 2:\n%s", n, out)
 	}
 }
 
-// sealKey puts the key of a member on the administrator's machine under a passphrase.
-func (m *machines) sealKey(member string) {
+// encryptKey puts the key of a member on the administrator's machine under a passphrase.
+func (m *machines) encryptKey(member string) {
 	m.T.Helper()
 	path := filepath.Join(m.admin, member, "key")
 	id, err := auth.ReadKeyFile(path, nil)
@@ -61,14 +61,14 @@ func (m *machines) sealKey(member string) {
 	kit.Must(m.T, auth.WriteKeyFile(path, id, []byte("correct horse")))
 }
 
-// Where keys are sealed, new ones are sealed, too: those of operators and backups at once, and those of gateways once another
+// Where keys are encrypted, new ones are encrypted, too: those of operators and backups at once, and those of gateways once another
 // gateway's is.
-func TestAReplacedKeyStaysSealed(t *testing.T) {
+func TestAReplacedKeyStaysEncrypted(t *testing.T) {
 	tier.Check(t)
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
-	m.sealKey("operator-102")
-	m.sealKey("backup-101")
+	m.encryptKey("operator-102")
+	m.encryptKey("backup-101")
 	config, pass := filepath.Join(m.admin, "cluster.toml"), passphraseFile(t)
 	add := func(name string) {
 		t.Helper()
@@ -77,12 +77,12 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 		}
 	}
 	add("service")
-	m.sealKey("gateway-100")
+	m.encryptKey("gateway-100")
 	add("laptop")
 	for _, member := range []string{"backup", "gateway", "operator"} {
 		t.Run(member, func(t *testing.T) {
 			if member == "operator" {
-				tier.Long(t) // the order for an operator's own key has one real second
+				tier.Long(t) // the signed command for an operator's own key has one real second
 			}
 			code, out, errs := cliRun(t, "key", "replace", "--config", config, member, "--passphrase-file", pass)
 			if code != exit.OK || !strings.Contains(out, "--passphrase-file") {
@@ -93,14 +93,14 @@ func TestAReplacedKeyStaysSealed(t *testing.T) {
 			}
 		})
 	}
-	for member, sealed := range map[string]bool{"operator-102": true, "backup-101": true, "gateway-100": true, "gateway-103": false, "gateway-104": true} {
-		if got := clusterdir.Sealed(filepath.Join(m.admin, member, "key")); got != sealed {
-			t.Errorf("the key of %s is sealed: %v, want %v", member, got, sealed)
+	for member, encrypted := range map[string]bool{"operator-102": true, "backup-101": true, "gateway-100": true, "gateway-103": false, "gateway-104": true} {
+		if got := clusterdir.IsEncrypted(filepath.Join(m.admin, member, "key")); got != encrypted {
+			t.Errorf("the key of %s is encrypted: %v, want %v", member, got, encrypted)
 		}
 	}
 }
 
-// wantEncryptedOrAsked runs a command that would replace a sealed key by one in clear text. It must
+// wantEncryptedOrAsked runs a command that would replace an encrypted key by one in clear text. It must
 // refuse, and leave the file alone, until it gets --no-encrypt.
 func wantEncryptedOrAsked(t *testing.T, key string, args ...string) {
 	t.Helper()
@@ -133,7 +133,7 @@ func TestNoKeyLosesItsPassphraseUnasked(t *testing.T) {
 	cliOK(t, append(create, "--dir", "d", "--encrypt", pass)...)
 	code, _, errs := cliRun(t, "rescue", "begin", "--dir", "rescue", "d/cluster.toml")
 	if code != exit.Usage || !strings.Contains(errs, "--no-encrypt") {
-		t.Errorf("a rescue beside a sealed key: exit code %d: %s", code, errs)
+		t.Errorf("a rescue beside an encrypted key: exit code %d: %s", code, errs)
 	}
 }
 
@@ -143,12 +143,12 @@ func TestNoOperatorTakesAPassphraseAwayUnasked(t *testing.T) {
 	m.awaitSettled(0, 1, 2, 3)
 	config, key := filepath.Join(m.admin, "cluster.toml"), filepath.Join(m.admin, "backup-101", "key")
 	replace := []string{"key", "replace", "backup", "--config", config}
-	m.sealKey("backup-101")
+	m.encryptKey("backup-101")
 	lines := kit.Write(t, filepath.Join(t.TempDir(), "random"), "x\nyz", 0o600)
 	for _, flag := range []string{"--passphrase-file", "--encrypt"} {
 		code, _, errs := cliRun(t, append(replace, flag, lines)...)
 		if code == exit.OK || !strings.Contains(errs, "several lines") {
-			t.Errorf("%s seals a key with one letter: exit code %d: %s", flag, code, errs)
+			t.Errorf("%s encrypts a key with one letter: exit code %d: %s", flag, code, errs)
 		}
 	}
 	wantEncryptedOrAsked(t, filepath.Join(m.admin, "backup-103", "key"), "backup", "add-key", "second", "--config", config)
@@ -160,23 +160,23 @@ func TestNoOperatorTakesAPassphraseAwayUnasked(t *testing.T) {
 	id.Key, id.Number = auth.GenerateKey(), id.Number+1
 	kit.Must(t, auth.WriteKeyFile(key+".next", id, nil))
 	cliOK(t, append(replace, "--encrypt", passphraseFile(t))...)
-	if !clusterdir.Sealed(key) {
+	if !clusterdir.IsEncrypted(key) {
 		t.Error("the key of an earlier attempt stays in clear text")
 	}
 
-	m.sealKey("replica-2")
+	m.encryptKey("replica-2")
 	code, _, errs := cliRun(t, "member", "replace", "2", "--host", m.Host(), "--port", fmt.Sprint(harness.FreePort(t)), "--prepare", "--config", config)
 	if code != exit.Usage || !strings.Contains(errs, "--no-encrypt") {
-		t.Errorf("a join key after a sealed one: exit code %d: %s", code, errs)
+		t.Errorf("a join key after an encrypted one: exit code %d: %s", code, errs)
 	}
 }
 
-// Release 0.11 may have sealed the operator's key with the first line of such a file.
-func TestANewCAIsNotSealedWithTheFirstOfSeveralLines(t *testing.T) {
+// Release 0.11 may have encrypted the operator's key with the first line of such a file.
+func TestANewCAIsNotEncryptedWithTheFirstOfSeveralLines(t *testing.T) {
 	tier.Check(t)
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
-	m.sealKey("operator-102")
+	m.encryptKey("operator-102")
 	lines := kit.Write(t, filepath.Join(t.TempDir(), "random"), "correct horse\nyz", 0o600)
 	code, _, errs := cliRun(t, "tls", "enable", "replica-0", "files.example", "--passphrase-file", lines, "--config", filepath.Join(m.admin, "cluster.toml"))
 	if code == exit.OK || !strings.Contains(errs, "several lines") {

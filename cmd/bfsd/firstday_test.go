@@ -86,7 +86,7 @@ func TestAnAdministratorsFirstDay(t *testing.T) {
 			t.Errorf("%s: %v", out, err)
 		}
 	})
-	t.Run("a compressed backup is imported, and the printed commands find their files", func(t *testing.T) {
+	t.Run("a compressed backup is restored, and the printed commands find their files", func(t *testing.T) {
 		typeIn(t, "backup create -o b.tar", exit.OK)
 		if out, err := exec.Command("gzip", "b.tar").CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)

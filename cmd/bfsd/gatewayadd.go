@@ -170,9 +170,9 @@ func onlyHere(cluster *config.Cluster) bool {
 	})
 }
 
-// openingFlag is the flag that commands need to use a key file; "" if it is not sealed.
+// openingFlag is the flag that commands need to use a key file; "" if it is not encrypted.
 func openingFlag(key string) string {
-	if clusterdir.Sealed(key) {
+	if clusterdir.IsEncrypted(key) {
 		return " --passphrase-file FILE"
 	}
 	return ""

@@ -50,9 +50,9 @@ func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 	for _, held := range keys {
 		from := "cluster.toml"
 		switch {
-		case held.Ordered && held.Configured:
+		case held.Replaced && held.Configured:
 			from = "key replace; cluster.toml has the same"
-		case held.Ordered:
+		case held.Replaced:
 			from = fmt.Sprintf("key replace; %s is outdated", filepath.Base(c.Config))
 		case !held.Configured:
 			from = fmt.Sprintf("the replicas; %s differs", filepath.Base(c.Config))

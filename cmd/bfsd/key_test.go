@@ -41,7 +41,7 @@ func (m *machines) gatewayWorks(name string) {
 	}
 }
 
-// An operator can replace its own key; afterwards only orders signed with the new one are valid. An interrupted
+// An operator can replace its own key; afterwards only commands signed with the new one are valid. An interrupted
 // replacement can be resumed, and impossible ones are refused with the reason.
 func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	tier.Long(t)
@@ -100,7 +100,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 	m.start(gatewayMachine)
 	m.gatewayWorks("with the new key")
 
-	// Simulate an interruption right after the order: the key file and cluster.toml are still the old ones.
+	// Simulate an interruption right after the command: the key file and cluster.toml are still the old ones.
 	copyFile(t, path, filepath.Join(th.dir, "between.toml"))
 	m.key("replace", "backup")
 	backup := filepath.Join(m.admin, "backup-101")
@@ -124,7 +124,7 @@ func TestTheOperatorsOwnKeyIsReplaced(t *testing.T) {
 		t.Errorf("a backup with the new key: %d: %s", code, errs)
 	}
 	if code, _, errs := cliRun(t, "init", "--dir", m.admin, "--replace-client", "101"); code == exit.OK || !strings.Contains(errs, "bfsd key replace") {
-		t.Errorf("bfsd init replaces a key that an order has replaced: %d: %s", code, errs)
+		t.Errorf("bfsd init replaces a key that a command has replaced: %d: %s", code, errs)
 	}
 }
 

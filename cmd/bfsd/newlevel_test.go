@@ -15,9 +15,9 @@ import (
 	"bfsd/replica/config"
 )
 
-// The rules of a cluster rise during an upgrade because earlier releases may have to execute the same operations. Nobody but this
+// The feature level of a cluster rises during an upgrade because earlier releases may have to execute the same operations. Nobody but this
 // release has had to do with the data of a new cluster, even if a backup of an earlier one is in it.
-func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
+func TestANewClusterBeginsWithTheNewestLevel(t *testing.T) {
 	cluster, err := config.Load(filepath.Join(initCluster(t), "cluster.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -35,9 +35,9 @@ func TestANewClusterBeginsWithTheNewestRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, on := state.Snapshot().AuditLogSince(); on {
-		t.Error("the import has turned the history on")
+		t.Error("the restore has turned the audit log on")
 	}
 	if state.FeatureLevel() != fsop.LevelNewest {
-		t.Errorf("an imported cluster begins with version %d, want %d", state.FeatureLevel(), fsop.LevelNewest)
+		t.Errorf("a restored cluster begins at level %d, want %d", state.FeatureLevel(), fsop.LevelNewest)
 	}
 }

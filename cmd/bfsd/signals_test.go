@@ -147,7 +147,7 @@ func TestAnInterruptedExportStopsWriting(t *testing.T) {
 	}
 }
 
-func TestAnInterruptedImportLeavesNoKeysOrFilesAndCanBeRepeated(t *testing.T) {
+func TestAnInterruptedRestoreLeavesNoKeysOrFilesAndCanBeRepeated(t *testing.T) {
 	tier.Slow(t)
 	dir := t.TempDir()
 	args := []string{"backup", "restore", "testdata/backup-1.tar.gz", "--no-trust", "--dir", dir, "--hosts", "a,b,c,d"}

@@ -27,7 +27,7 @@ func TestCommandsSayThatTheClusterIsStopped(t *testing.T) {
 	}
 }
 
-// A script may start the cluster and give it an order at once.
+// A script may start the cluster and give it a command at once.
 func TestACommandWaitsForAClusterThatStarts(t *testing.T) {
 	tier.Slow(t)
 	t.Parallel()

@@ -111,7 +111,7 @@ func TestUpWaitsForTheChildrenOfAKilledOne(t *testing.T) {
 	s.AwaitEqualRoots(dir)
 }
 
-// The size of an existing file system changes by an order, not by a flag of bfsd up, which says so.
+// The size of an existing file system changes by a signed command, not by a flag of bfsd up, which says so.
 func TestUpSaysThatAFlagDoesNotResize(t *testing.T) {
 	tier.Check(t)
 	s := harness.Local(t)

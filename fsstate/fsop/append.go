@@ -2,7 +2,7 @@ package fsop
 
 import "math"
 
-// LevelAppend is the version from which a Write may have the offset AtEnd. Earlier ones answer
+// LevelAppend is the level from which a Write may have the offset AtEnd. Earlier ones answer
 // EFBIG. Other clients' caches are not concerned: they are recalled as for any Write.
 const LevelAppend FeatureLevel = 11
 

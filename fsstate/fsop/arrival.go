@@ -18,7 +18,7 @@ type Arrival struct {
 	// Past says that the client had received the answer to that first call before it sent this one.
 	Past bool
 
-	// Client is the client with a lease that made the call, from LevelFences on; earlier rules
+	// Client is the client with a lease that made the call, from LevelFences on; earlier levels
 	// refuse the operation. It stands for Op.Machine in the duplicate-request cache, because a
 	// session outlives an address. Its Name is "" for other calls.
 	Client LockClient
@@ -27,9 +27,9 @@ type Arrival struct {
 	Fenced bool
 	Owner  uint32
 
-	// Pipeline may be nil. Rules before LevelSpace refuse an operation that has one.
+	// Pipeline may be nil. Levels below LevelSpace refuse an operation that has one.
 	Pipeline *Pipeline
-	// Order may be nil, and replaces Pipeline. Rules before LevelOrder refuse an operation that has one.
+	// Order may be nil, and replaces Pipeline. Levels below LevelOrder refuse an operation that has one.
 	Order *Order
 }
 
@@ -48,7 +48,7 @@ type Answer struct {
 	Late     bool   // the operation was refused, because the answer to its call may have been evicted
 }
 
-// arrivalMark begins an arrival and an answer. msgpack never uses this byte, so rules without
+// arrivalMark begins an arrival and an answer. msgpack never uses this byte, so levels without
 // arrivals refuse the operation. ClientMark begins an arrival with a client instead. Fenced (1),
 // Owner (4), Via and Name follow, each name after a byte with its length.
 const (
@@ -170,7 +170,7 @@ func decodeCall(b []byte) *Arrival {
 	return a
 }
 
-// CutAnswer splits a result from its answer, nil if it has none because the rules in force know no
+// CutAnswer splits a result from its answer, nil if it has none because the level in force knows no
 // arrivals.
 func CutAnswer(b []byte) (a *Answer, result []byte) {
 	if !hasAnswer(b) {

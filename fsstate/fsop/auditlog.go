@@ -1,13 +1,13 @@
 package fsop
 
-// LevelAuditLog is the version from which the state has a history of changes, and lists its locks.
+// LevelAuditLog is the level from which the state has an audit log, and lists its locks.
 const LevelAuditLog FeatureLevel = 6
 
-// LevelLastingAuditLog is the version from which neither many growing files nor a wrong clock erase
-// the history, and a file's last record of a source names its last writer there.
+// LevelLastingAuditLog is the level from which neither many growing files nor a wrong clock erase
+// the audit log, and a file's last record of a source names its last writer there.
 const LevelLastingAuditLog FeatureLevel = 7
 
-// The limits of the history. It lies in the replicas' memory.
+// The limits of the audit log. It lies in the replicas' memory.
 const (
 	AuditLogBytesMin    = 64 << 10
 	AuditLogBytesMax    = 1 << 30
@@ -15,10 +15,10 @@ const (
 	AuditLogDaysMax     = 3650
 )
 
-// AuditLogBytesFor returns the default size of the history in a file system of a size.
+// AuditLogBytesFor returns the default size of the audit log in a file system of a size.
 func AuditLogBytesFor(size uint64) uint64 { return min(64<<20, max(size/64, AuditLogBytesMin)) }
 
-// AuditLogSettings say what the history keeps.
+// AuditLogSettings say what the audit log keeps.
 type AuditLogSettings struct {
 	On    bool
 	Bytes uint64 // 0: AuditLogBytesFor
@@ -34,7 +34,7 @@ func (s AuditLogSettings) Valid() bool {
 // SetAuditLog changes the settings. It fails with EPERM, ENOTSYNC or EINVAL, as SetSnapshots does.
 type SetAuditLog struct {
 	Command   []byte // an encoded AuditLogCommand
-	Signature []byte // of an operator, on AuditLogCommandDomain and then Order
+	Signature []byte // of an operator, on AuditLogCommandDomain and then Command
 }
 
 // AuditLogCommand is what an operator signs.
@@ -43,19 +43,19 @@ type AuditLogCommand struct {
 	Settings AuditLogSettings
 }
 
-// AuditLogCommandDomain precedes the order in the signed message.
+// AuditLogCommandDomain precedes the command in the signed message.
 const AuditLogCommandDomain = "bfsd/history/1 "
 
 // SetAuditLogResult answers SetAuditLog.
 type SetAuditLogResult struct{ Head }
 
-// AuditLogHead is what the history knows beside its records. No bound drops it.
+// AuditLogHead is what the audit log knows beside its records. No bound drops it.
 type AuditLogHead struct {
 	Version  uint64 // the number of commands
 	Settings AuditLogSettings
 	By       string // the operator of the last command
 	At       Time
-	Began    Time   // when a command last turned recording on, or an imported state ends
+	Began    Time   // when a command last turned recording on, or a restored state ends
 	Expired  Time   // of the newest record that has expired
 	Lost     uint64 // the number of the last change of an inode's names that has no record
 	Moved    uint64 // likewise for the moves of directories

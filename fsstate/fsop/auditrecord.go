@@ -23,7 +23,7 @@ func (c Change) String() string {
 	return [...]string{"made", "linked", "renamed", "removed", "replaced", "wrote", "permissions", "attributes", "command"}[c]
 }
 
-// Record is one change in the history.
+// Record is one change in the audit log.
 type Record struct {
 	// Number is the state's clock that never goes back. So it orders the records of all sources
 	// without a counter, and is never below Time. The records of one operation share it.
@@ -96,6 +96,6 @@ func CutRecord[S string | []byte](r *Record, s S) (texts RecordTexts[S], rest S,
 	return RecordTexts[S]{s[:name], s[name:to], s[to:end]}, s[end:], true
 }
 
-// LevelOwnRecords is the version from which only a regular file's changes share a record, and no change
+// LevelOwnRecords is the level from which only a regular file's changes share a record, and no change
 // of permissions does. Caches are not concerned.
 const LevelOwnRecords FeatureLevel = 10

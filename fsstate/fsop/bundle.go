@@ -5,7 +5,7 @@ import (
 	"iter"
 )
 
-// LevelBundles is the version from which a request may be a bundle. Caches are not concerned, as
+// LevelBundles is the level from which a request may be a bundle. Caches are not concerned, as
 // with LevelRevoked.
 const LevelBundles FeatureLevel = 9
 

@@ -30,7 +30,7 @@ func atMost[N int | uint32](limit N, s Status, what string, n N) *OpError {
 	return nil
 }
 
-// checkSigned bounds an operator's order and its signature.
+// checkSigned bounds an operator's command and its signature.
 func checkSigned(what string, command []byte, limit int, signature []byte) *OpError {
 	if len(command) > limit || len(signature) > SignatureMax {
 		return refuse(EBADOP, "%s of %d bytes with a signature of %d", what, len(command), len(signature))

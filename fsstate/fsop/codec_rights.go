@@ -6,7 +6,7 @@ import (
 	"bfsd/internal/base/msgpack"
 )
 
-// From LevelACL on an encoded operation may have two more parts. Earlier rules must refuse them,
+// From LevelACL on an encoded operation may have two more parts. Earlier levels must refuse them,
 // and a decoder skips unknown fields of a struct. So each changes the first byte:
 //
 //   - Groups that the front end has looked up precede the operation: groupsMark, their number
@@ -96,7 +96,7 @@ func (c *cursor) hotOpWithUmask(args Args) bool {
 }
 
 // decodeWithRights decodes rights, and the arguments that follow them. Empty rights are an error,
-// because InForce could not see that earlier rules refuse the operation.
+// because InForce could not see that earlier levels refuse the operation.
 func decodeWithRights(b []byte, args Args) error {
 	var r rights
 	rest, err := decodeValue(b, &r)

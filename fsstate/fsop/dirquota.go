@@ -1,6 +1,6 @@
 package fsop
 
-// LevelDirQuotas is the version from which any directory can have a quota.
+// LevelDirQuotas is the level from which any directory can have a quota.
 const LevelDirQuotas FeatureLevel = 9
 
 const (
@@ -10,22 +10,22 @@ const (
 	// DirQuotaDepthMax bounds the quotas that apply to a directory when it gets one, or when its
 	// subdirectories do. Finding those below it would take a walk, so they do not count.
 	DirQuotaDepthMax = 8
-	// DirQuotasOrderedMax bounds the directories in one order.
-	DirQuotasOrderedMax = 16
+	// DirQuotasPerCommandMax bounds the directories in one command.
+	DirQuotasPerCommandMax = 16
 	// DirQuotasListedMax bounds the directories in one answer.
 	DirQuotasListedMax = 256
 
-	dirQuotaCommandMax = DirQuotasOrderedMax * (PathMax + 64)
+	dirQuotaCommandMax = DirQuotasPerCommandMax * (PathMax + 64)
 )
 
 // SetDirQuota changes quotas of directories. Limits apply at once to what has been counted, and
 // Upkeep counts the rest. A QuotaCommand with Off ends them all.
 type SetDirQuota struct {
 	Command   []byte // an encoded DirQuotaCommand
-	Signature []byte // of an operator, on DirQuotaCommandDomain and then Order
+	Signature []byte // of an operator, on DirQuotaCommandDomain and then Command
 }
 
-// DirQuotaCommandDomain precedes the order in the signed message, so that the signature is valid for
+// DirQuotaCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const DirQuotaCommandDomain = "bfsd/dirquota/1 "
 
@@ -43,15 +43,15 @@ type DirQuota struct {
 	// Unlimited means none in spite of the parent's.
 	MaxBytes, MaxFiles uint64
 	// The limits of each subdirectory, existing or future, unless it has such a limit of its own.
-	// 0 means no limit. The count finds the existing ones: the operator sends no order for them.
+	// 0 means no limit. The count finds the existing ones: the operator sends no command for them.
 	EachBytes, EachFiles uint64
 }
 
 // SetDirQuotaResult answers SetDirQuota:
 //
-//   - EPERM if no operator signed the order,
+//   - EPERM if no operator signed the command,
 //   - ENOTSYNC if it does not replace the version in force,
-//   - EFBIG if it has more than DirQuotasOrderedMax directories,
+//   - EFBIG if it has more than DirQuotasPerCommandMax directories,
 //   - ENOENT, ENOTDIR, ENAMETOOLONG or EROFS if a path is missing, is no directory, is too long or
 //     lies in a snapshot,
 //   - ENOSPC if there would be more than DirQuotasMax quotas,

@@ -16,9 +16,9 @@ func TestNearlyFullBeginsAtNineTenthsOfAnyLimit(t *testing.T) {
 	}
 }
 
-func TestTheLargestOrderOfQuotasFitsAndCountsAsWork(t *testing.T) {
+func TestTheLargestCommandOfQuotasFitsAndCountsAsWork(t *testing.T) {
 	command := DirQuotaCommand{Replaces: Unlimited}
-	for range DirQuotasOrderedMax {
+	for range DirQuotasPerCommandMax {
 		command.Dirs = append(command.Dirs, DirQuota{strings.Repeat("/", PathMax), Unlimited, Unlimited, Unlimited, Unlimited})
 	}
 	for _, args := range []Args{&SetDirQuota{Command: AppendValue(nil, &command)}, &ListDirQuotas{Path: command.Dirs[0].Path}} {
@@ -28,7 +28,7 @@ func TestTheLargestOrderOfQuotasFitsAndCountsAsWork(t *testing.T) {
 		}
 		before, now := EncodedWork(EncodeOp(op), LevelDirQuotas-1), EncodedWork(EncodeOp(op), LevelDirQuotas)
 		if before != 0 || now != IOMax {
-			t.Errorf("%T counts as %d bytes, and by earlier rules as %d", args, now, before)
+			t.Errorf("%T counts as %d bytes, and at earlier levels as %d", args, now, before)
 		}
 	}
 	for _, args := range []Args{&SetDirQuota{Command: make([]byte, dirQuotaCommandMax+1)}, &ListDirQuotas{Path: command.Dirs[0].Path + "/"}} {

@@ -1,18 +1,18 @@
 package fsop
 
-// LevelRenewal is the version from which RenewHandles and CheckHandles exist. Caches are not
+// LevelRenewal is the level from which RenewHandles and CheckHandles exist. Caches are not
 // concerned: they get records with the generations in force, and a renewal recalls everything.
 const LevelRenewal FeatureLevel = 11
 
 // RenewHandles gives every object but the root directory another handle, also in snapshots, and
 // releases all locks. It is for files from LevelFirst, whose handles follow from the public seed.
-// A state executes it once, so a replayed order does no harm.
+// A state executes it once, so a replayed command does no harm.
 type RenewHandles struct {
 	Command   []byte // an encoded RenewalCommand
-	Signature []byte // of an operator, on RenewalCommandDomain and then Order
+	Signature []byte // of an operator, on RenewalCommandDomain and then Command
 }
 
-// RenewalCommandDomain precedes the order in the signed message, so that the signature is valid for
+// RenewalCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const RenewalCommandDomain = "bfsd/handles/1 "
 
@@ -23,7 +23,7 @@ type RenewalCommand struct {
 	Key []byte // as many random bytes as a Seed has. The state has no secret of its own to rely on
 }
 
-// RenewHandlesResult answers RenewHandles: EPERM if no operator signed the order, EINVAL for a key
+// RenewHandlesResult answers RenewHandles: EPERM if no operator signed the command, EINVAL for a key
 // of another length, ENOTSYNC if the handles have been renewed before.
 type RenewHandlesResult struct{ Head }
 

@@ -1,6 +1,6 @@
 package fsop
 
-// LevelHeld is the version from which
+// LevelHeld is the level from which
 //
 //   - each directory's quota has a sum of what only snapshots hold of it, which counts towards the
 //     quota in the last part of the file system. That is on in a new state; SetHeld turns it on in others,
@@ -19,10 +19,10 @@ const SparedPart = 8
 // SetHeld decides whether snapshots count towards the quotas of directories.
 type SetHeld struct {
 	Command   []byte // an encoded HeldCommand
-	Signature []byte // of an operator, on HeldCommandDomain and then Order
+	Signature []byte // of an operator, on HeldCommandDomain and then Command
 }
 
-// HeldCommandDomain precedes the order in the signed message, so that the signature is valid for nothing else.
+// HeldCommandDomain precedes the command in the signed message, so that the signature is valid for nothing else.
 const HeldCommandDomain = "bfsd/heldquota/1 "
 
 const heldCommandMax = 32
@@ -33,7 +33,7 @@ type HeldCommand struct {
 	Counts   bool
 }
 
-// SetHeldResult answers SetHeld: EPERM if no operator signed the order, ENOTSYNC if it does not replace
+// SetHeldResult answers SetHeld: EPERM if no operator signed the command, ENOTSYNC if it does not replace
 // the version in force.
 type SetHeldResult struct{ Head }
 
@@ -81,7 +81,7 @@ type FindQuotaResult struct {
 // QuotaRisks counts the quotas of directories that an operator should look at.
 type QuotaRisks struct {
 	Refused   uint64 // as in DirAccount
-	Unbounded uint64 // orders that limit bytes, but let one directory take all inodes
+	Unbounded uint64 // commands that limit bytes, but let one directory take all inodes
 	Unguarded uint64 // limits of bytes for which snapshots do not count, because nobody has sent a SetHeld since the upgrade
 }
 

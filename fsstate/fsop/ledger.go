@@ -1,6 +1,6 @@
 package fsop
 
-// LevelEpochs is the version from which the state has a Ledger.
+// LevelEpochs is the level from which the state has a Ledger.
 const LevelEpochs FeatureLevel = 4
 
 // LedgerSizeMax bounds an encoded ledger, and a command for it, in bytes.
@@ -14,13 +14,13 @@ type Ledger interface {
 	Apply(epoch uint64, replicas int, members []Member, from FrontEnd, command []byte) ([]byte, Status)
 	// Newcomers returns the clients that are to be replicas of the epoch after one.
 	Newcomers(epoch uint64) []Member
-	// Ends reports whether the end of an epoch has been ordered.
+	// Ends reports whether the end of an epoch has been decided.
 	Ends(epoch uint64) bool
-	// Retires reports whether that order removes a replica, or gives its number to a newcomer.
+	// Retires reports whether that change removes a replica, or gives its number to a newcomer.
 	Retires(epoch uint64, replica FrontEnd) bool
 }
 
-// LevelMemberRecords is the version from which the audit log names the role of a member that is
+// LevelMemberRecords is the level from which the audit log names the role of a member that is
 // added or removed, and says what a command for the ledger does. Caches are not concerned.
 const LevelMemberRecords FeatureLevel = 10
 

@@ -5,24 +5,24 @@ import (
 	"fmt"
 )
 
-// FeatureLevel is a version of the rules by which operations are executed. During an upgrade replicas of
+// FeatureLevel selects the behaviour with which operations are executed. During an upgrade replicas of
 // two releases serve in one group, and a log may be replayed by a later release. So the state
-// records which rules are in force, and every release executes by those, not by the newest that it
+// records which level is in force, and every release executes at that level, not at the newest that it
 // knows. To change what an operation does to the state or answers, raise LevelNewest, name the
 // change as in this file, and make it conditional:
 //
-//	if t.State.Rules >= fsop.RulesThatDoSo {
+//	if t.State.FeatureLevel >= fsop.LevelThatDoesSo {
 //
-// Keep the old behaviour for as long as states of its version may exist. FS.Raise is called when
-// the whole group supports the next version (package replica, level.go).
+// Keep the old behaviour for as long as states of its level may exist. FS.Raise is called when
+// the whole group supports the next level (package replica, level.go).
 type FeatureLevel uint32
 
-// LevelFirst is the version of release 0.1, whose states do not record one.
+// LevelFirst is the level of release 0.1, whose states do not record one.
 const LevelFirst FeatureLevel = 1
 
-// LevelOldest is the oldest version that a cluster serves, that of release 0.11. Earlier ones only
+// LevelOldest is the oldest level that a cluster serves, that of release 0.11. Earlier ones only
 // execute the logs and read the states that earlier releases have stored: the first new batch raises
-// them (package fsservice). So no front end or command needs to know them.
+// the level (package fsservice). So no front end or command needs to know them.
 const LevelOldest FeatureLevel = 10
 
 // ErrNotUpgraded is what a client makes of EBADOP.
@@ -31,7 +31,7 @@ var ErrNotUpgraded = errors.New("the cluster's feature level lacks this operatio
 // ErrTooOld is wrapped by errors about data that a later release has written.
 var ErrTooOld = errors.New("this program is too old, upgrade it")
 
-// LevelError reports a state whose rules are newer than this build supports.
+// LevelError reports a state whose level is newer than this build supports.
 type LevelError struct{ FeatureLevel FeatureLevel }
 
 // Error implements error.
@@ -42,7 +42,7 @@ func (e *LevelError) Error() string {
 // Is makes the error an ErrTooOld.
 func (*LevelError) Is(target error) bool { return target == ErrTooOld }
 
-// LevelData is the version from which
+// LevelData is the level from which
 //
 //   - the first SETATTR or WRITE clears the verifier of an exclusive CREATE,
 //   - a full file system has a reserve for operations that free space,
@@ -53,7 +53,7 @@ func (*LevelError) Is(target error) bool { return target == ErrTooOld }
 //     retransmissions from new calls, and derives handles that no client can compute.
 const LevelData FeatureLevel = 2
 
-// LevelLocks is the version from which
+// LevelLocks is the level from which
 //
 //   - a lock owner is a process of a client, whatever its handle says, as on other servers: macOS
 //     puts the number of its lock daemon there, which changes when the daemon restarts,
@@ -67,14 +67,14 @@ const LevelData FeatureLevel = 2
 //   - locks can be released in an export that was withdrawn (lock.View.MayFree).
 const LevelLocks FeatureLevel = 2
 
-// LevelSettings is the version from which the state has Settings, which decide whose orders are
+// LevelSettings is the level from which the state has Settings, which decide whose commands are
 // valid.
 const LevelSettings FeatureLevel = 2
 
-// KnowSettings reports whether states under these rules have Settings.
+// KnowSettings reports whether states at this level have Settings.
 func (r FeatureLevel) KnowSettings() bool { return r >= LevelSettings }
 
-// LevelAccess is the version from which
+// LevelAccess is the level from which
 //
 //   - CREATE of an existing file fails for callers who may not read and write it,
 //   - operations that make a name in a read-only export fail with EEXIST if it exists,
@@ -87,24 +87,24 @@ func (r FeatureLevel) KnowSettings() bool { return r >= LevelSettings }
 //   - clocks that were wrong and are set right disturb neither file times nor locks
 //     (layout/clock.go).
 //
-// Leases of locks (lock/lease.go) begin with the same version.
+// Leases of locks (lock/lease.go) begin with the same level.
 const LevelAccess FeatureLevel = 3
 
-// LevelLease is the version from which that is so. By earlier rules these clients are like all
+// LevelLease is the level from which that is so. At earlier levels these clients are like all
 // others.
 const LevelLease FeatureLevel = 3
 
-// KnowLeases reports whether states under these rules know the leases of clients of NFS version
+// KnowLeases reports whether states at this level know the leases of clients of NFS version
 // 4.1.
 func (r FeatureLevel) KnowLeases() bool { return r >= LevelLease }
 
-// LevelQuotas is the version from which there are quotas.
+// LevelQuotas is the level from which there are quotas.
 const LevelQuotas FeatureLevel = 3
 
-// LevelSnapshots is the version from which there are snapshots.
+// LevelSnapshots is the level from which there are snapshots.
 const LevelSnapshots FeatureLevel = 3
 
-// LevelRestore is the version from which
+// LevelRestore is the level from which
 //
 //   - operators can restore, compare and keep snapshots, and name their directory,
 //   - that directory exists without snapshots too, and a directory's owner can make an entry with
@@ -120,10 +120,10 @@ const LevelSnapshots FeatureLevel = 3
 //     that it belongs to.
 const LevelRestore FeatureLevel = 4
 
-// KnowSnapshots says whether states under these rules know snapshots.
+// KnowSnapshots says whether states at this level know snapshots.
 func (r FeatureLevel) KnowSnapshots() bool { return r >= LevelSnapshots }
 
-// LevelFences is the version from which
+// LevelFences is the level from which
 //
 //   - a client with a lease is known by its name alone (LockClient), whatever address it calls
 //     from. So are its answers in the duplicate-request cache (Arrival.Client),
@@ -136,14 +136,14 @@ func (r FeatureLevel) KnowSnapshots() bool { return r >= LevelSnapshots }
 //   - a listing has no handles and attributes for a user who may not search the directory.
 const LevelFences FeatureLevel = 4
 
-// levelReplies is the version from which the reply table has no large results.
+// levelReplies is the level from which the reply table has no large results.
 const levelReplies FeatureLevel = 4
 
 // KeepsReply reports whether the reply table has a result of this size itself. Otherwise SetSession
 // is to get a short stand-in.
 func (r FeatureLevel) KeepsReply(size int) bool { return r < levelReplies || size <= KeptReplyMax }
 
-// LevelXattrs is the version from which
+// LevelXattrs is the level from which
 //
 //   - files have extended attributes (xattr.go),
 //   - Seek, Allocate, Deallocate and CopyRange exist (ranges.go),
@@ -151,25 +151,25 @@ func (r FeatureLevel) KeepsReply(size int) bool { return r < levelReplies || siz
 //   - StatFS shows the caller's quota.
 const LevelXattrs FeatureLevel = 4
 
-// LevelReach is the version from which
+// LevelReach is the level from which
 //
 //   - listings and steps of Upkeep read few scattered inodes (inodes/reach.go),
 //   - users' changes count no files for quotas,
 //   - other operations than CopyRange count as work (work.go).
 const LevelReach FeatureLevel = 5
 
-// LevelACL is the version from which
+// LevelACL is the level from which
 //
 //   - files have access control lists (acl.go), and creations a umask,
 //   - a credential may have more than 16 groups (Cred.LookedUp),
 //   - Observe can read siblings.
 const LevelACL FeatureLevel = 5
 
-// LevelFill is the version from which Fill exists, and the description of a change names export
+// LevelFill is the level from which Fill exists, and the description of a change names export
 // roots. Queries have the same results as before, so Observe reports LevelACL.
 const LevelFill FeatureLevel = 6
 
-// LevelRevoked is the version from which a cluster.toml gets no vote if it has a former operator,
+// LevelRevoked is the level from which a cluster.toml gets no vote if it has a former operator,
 // or would leave none (member/revoked.go). Caches are not concerned, so Fill reports LevelFill.
-// A gateway caches nothing under a reported version that it does not know.
+// A gateway caches nothing under a reported level that it does not know.
 const LevelRevoked FeatureLevel = 7

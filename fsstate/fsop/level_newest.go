@@ -2,7 +2,7 @@
 
 package fsop
 
-// LevelNewest is the newest version that this release supports.
+// LevelNewest is the newest level that this release supports.
 const LevelNewest FeatureLevel = 11
 
 // LevelUpgradeTest is in force in no release: see level_next.go.

@@ -33,7 +33,7 @@ const (
 	SizeMax = 1<<63 - 1
 )
 
-// LevelNarrowNumbers is the version from which new snapshots, and the directories .snapshot of new
+// LevelNarrowNumbers is the level from which new snapshots, and the directories .snapshot of new
 // directories, have inode numbers below 2^53. Caches are not concerned: they know no snapshots.
 const LevelNarrowNumbers FeatureLevel = 9
 

@@ -33,7 +33,7 @@ type LockClient struct {
 type LockOwner struct {
 	Client LockClient
 	SVID   uint32 // the process, as the client numbers it
-	OH     string // opaque bytes that distinguish owners of one process: those of locks only by the first rules
+	OH     string // opaque bytes that distinguish owners of one process: those of locks only at level 1
 }
 
 // LockRange is a range of bytes. A Length of 0 means up to the end of the file, even if that moves.
@@ -83,7 +83,7 @@ type LockTest struct {
 }
 
 // LockCancel cancels a Lock that waits. EAGAIN if it was granted meanwhile: the owner has the lock,
-// and must unlock it. By the rules before LevelAccess, EAGAIN if no Lock waits.
+// and must unlock it. Below LevelAccess, EAGAIN if no Lock waits.
 type LockCancel struct {
 	Object    Handle
 	Owner     LockOwner
@@ -168,7 +168,7 @@ type LockClients struct {
 	After uint64
 }
 
-// LockLives is LockClients with what distinguishes the lives of a machine. By the first rules it is
+// LockLives is LockClients with what distinguishes the lives of a machine. At level 1 it is
 // no operation (EBADOP).
 type LockLives struct {
 	After uint64
@@ -321,7 +321,7 @@ func (a *LockAnswer) check() *OpError {
 }
 
 const (
-	// LockExpiry is how long a client may be silent by the first rules.
+	// LockExpiry is how long a client may be silent at level 1.
 	LockExpiry = Time(3600e9)
 	// LockSilence is how long it may be silent from LevelLocks on. An NFS version 3 client need not
 	// say anything while it holds a lock, and its firewall may block calls to it, so an hour of

@@ -2,7 +2,7 @@ package fsop
 
 import "strconv"
 
-// LevelLostLocks is the version from which a client without a lease cannot change a file whose lock
+// LevelLostLocks is the level from which a client without a lease cannot change a file whose lock
 // it has lost by its silence (lock/lost.go). Caches are not concerned.
 const LevelLostLocks FeatureLevel = 11
 

@@ -1,11 +1,11 @@
 package fsop
 
-// Fill reads an object for a Copy (fsstate/cache.go): its attributes, and its extended attributes if
+// Fill reads an object for a Cache (fsstate/cache.go): its attributes, and its extended attributes if
 // they are small. The result is an ObserveResult. It names the export root of each inode, so no answer
-// of the Copy depends on the directories above.
+// of the Cache depends on the directories above.
 type Fill struct {
 	Object   Handle
-	Begin    bool   // the Copy is empty: it also needs to know by which rules queries are answered
+	Begin    bool   // the Cache is empty: it also needs to know at which level queries are answered
 	Entries  uint32 // also all entries of a directory with their attributes, if they take at most so many bytes
 	Name     string // also this entry in any case, or that there is none. It may be ".."
 	Siblings bool   // also inodes of the object's directory: ls -l asks about one after the other
@@ -38,7 +38,7 @@ const (
 	observeAlone    = 2
 )
 
-// AsFill returns what a Fill or an Observe asks for. alone says that a Copy takes only the object
+// AsFill returns what a Fill or an Observe asks for. alone says that a Cache takes only the object
 // itself from the result.
 func AsFill(args Args) (a Fill, alone bool) {
 	o, old := args.(*Observe)
@@ -68,7 +68,7 @@ type Relative struct {
 	Ino, Parent uint64
 }
 
-// CacheMayAnswer reports whether Answer answers operations like this one, given a copy that knows
+// CacheMayAnswer reports whether Answer answers operations like this one, given a cache that knows
 // enough.
 func (op *Op) CacheMayAnswer() bool {
 	switch op.Args.(type) {

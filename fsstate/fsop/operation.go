@@ -5,7 +5,7 @@ package fsop
 type operation struct {
 	name    string
 	effect  effect
-	since   FeatureLevel // the first rules that have this kind
+	since   FeatureLevel // the first level that has this kind
 	args    func() Args
 	result  func(Status) Result
 	objects func(Args) objects
@@ -23,7 +23,7 @@ const (
 	changesRights         // needs an operator's signature, whatever the export
 )
 
-// from marks an operation as introduced by later rules.
+// from marks an operation as introduced by a later level.
 func from(since FeatureLevel, o operation) operation {
 	o.since = since
 	return o

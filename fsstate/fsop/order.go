@@ -6,11 +6,11 @@ import (
 	"bfsd/internal/base/chain"
 )
 
-// LevelOrder is the version from which an Arrival may have an Order. A Write stays all or nothing,
+// LevelOrder is the level from which an Arrival may have an Order. A Write stays all or nothing,
 // so caches are not concerned, as with LevelRevoked.
 const LevelOrder FeatureLevel = 9
 
-// LevelSorted is the version from which an Order may be Sorted. Caches are not concerned.
+// LevelSorted is the level from which an Order may be Sorted. Caches are not concerned.
 const LevelSorted FeatureLevel = 10
 
 // Clients cut their data into equal WRITEs, usually of a multiple of SwappedPages, and may swap

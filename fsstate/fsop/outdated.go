@@ -15,7 +15,7 @@ func spent(s *Settings, id FrontEnd) bool {
 
 // FormerOperator returns an operator of a file that has lost its access; nil if there is none.
 //
-// An operator that an order has removed stays in the file in force. It counts only if this file
+// An operator that a command has removed stays in the file in force. It counts only if this file
 // also lacks another operator of that one.
 func FormerOperator(s *Settings, file []Member) *Member {
 	displaces := slices.ContainsFunc(s.Taken.Members, func(m Member) bool {

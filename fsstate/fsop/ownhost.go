@@ -5,12 +5,12 @@ import (
 	"strings"
 )
 
-// LevelClosed is the version from which
+// LevelClosed is the level from which
 //
 //   - an export that a signed command leaves without machines is for OwnHost, not for everybody,
 //   - Op.Machine may have the mark of MarkOwnHost.
 //
-// A stored export without machines still admits everybody. The replicas hold this version back until
+// A stored export without machines still admits everybody. The replicas hold this level back until
 // an operator has replaced those (exports.Undecided).
 const LevelClosed FeatureLevel = 11
 

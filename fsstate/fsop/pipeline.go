@@ -2,7 +2,7 @@ package fsop
 
 import "encoding/binary"
 
-// LevelSpace is the version from which
+// LevelSpace is the level from which
 //
 //   - a Write that does not fit says how much of it would, and a CopyRange copies what fits,
 //   - an Arrival may have a Pipeline,

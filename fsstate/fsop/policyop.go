@@ -4,7 +4,7 @@ package fsop
 // it.
 type SetPolicy struct {
 	Command   []byte // an encoded PolicyCommand
-	Signature []byte // of an operator, on PolicyCommandDomain and then Order
+	Signature []byte // of an operator, on PolicyCommandDomain and then Command
 }
 
 // PolicyCommand is what an operator signs. It names the version that it replaces, so it cannot be
@@ -14,11 +14,11 @@ type PolicyCommand struct {
 	Exports  []Export // only their Path counts, not their Dir
 }
 
-// PolicyCommandDomain precedes the order in the signed message, so that the signature is valid for
+// PolicyCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const PolicyCommandDomain = "bfsd/export-policy/1 "
 
-// EncodePolicyCommand returns the encoding of an order, or an error if Execute would refuse it in any
+// EncodePolicyCommand returns the encoding of a command, or an error if Execute would refuse it in any
 // state.
 func EncodePolicyCommand(o *PolicyCommand) ([]byte, error) {
 	p := Policy{Exports: o.Exports}
@@ -32,7 +32,7 @@ func EncodePolicyCommand(o *PolicyCommand) ([]byte, error) {
 	return b, nil
 }
 
-// SetPolicyResult answers SetPolicy: EPERM if no operator signed the order, ENOTSYNC if it does not
+// SetPolicyResult answers SetPolicy: EPERM if no operator signed the command, ENOTSYNC if it does not
 // replace the version in force. Version is always the one in force.
 type SetPolicyResult struct {
 	Head

@@ -16,7 +16,7 @@ const (
 // SetQuota changes quotas. It takes effect with the operations that are ordered after it.
 type SetQuota struct {
 	Command   []byte // an encoded QuotaCommand
-	Signature []byte // of an operator, on QuotaCommandDomain and then Order
+	Signature []byte // of an operator, on QuotaCommandDomain and then Command
 }
 
 // QuotaCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice.
@@ -41,14 +41,14 @@ type ExportQuota struct {
 	MaxFiles uint64
 }
 
-// QuotaCommandDomain precedes the order in the signed message, so that the signature is valid for
+// QuotaCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const QuotaCommandDomain = "bfsd/quota/1 "
 
-// EncodeQuotaCommand returns the encoding of an order.
+// EncodeQuotaCommand returns the encoding of a command.
 func EncodeQuotaCommand(o *QuotaCommand) []byte { return AppendValue(nil, o) }
 
-// SetQuotaResult answers SetQuota: EPERM if no operator signed the order, ENOTSYNC if it does not
+// SetQuotaResult answers SetQuota: EPERM if no operator signed the command, ENOTSYNC if it does not
 // replace the version in force, EFBIG if it has too many quotas, EINVAL if it has any and ends
 // quotas, ENOENT if a path is not exported.
 type SetQuotaResult struct {

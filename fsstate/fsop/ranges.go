@@ -18,7 +18,7 @@ type SeekResult struct {
 	EOF    bool // Offset is the size of the file
 }
 
-// LevelReserve is the version from which Allocate reserves space. Before, it only checks for it.
+// LevelReserve is the level from which Allocate reserves space. Before, it only checks for it.
 const LevelReserve FeatureLevel = 5
 
 // Allocate makes a file reach to the end of a range, and reserves space for the holes in the range.

@@ -1,6 +1,6 @@
 package fsop
 
-// LevelReplace is the version from which replacing a file, by a rename or in place, is not refused
+// LevelReplace is the level from which replacing a file, by a rename or in place, is not refused
 // halfway for lack of space:
 //
 //   - a rename that replaces a file needs no space and no quota, even if the client has first

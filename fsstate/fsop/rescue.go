@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// LevelSignedMembers is the version from which a cluster.toml changes no member while the cluster
+// LevelSignedMembers is the level from which a cluster.toml changes no member while the cluster
 // has an operator, except that the file of a rescue replaces the operators. Caches are not
 // concerned, as with LevelRevoked.
 const LevelSignedMembers FeatureLevel = 11

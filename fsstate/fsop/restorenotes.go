@@ -1,6 +1,6 @@
 package fsop
 
-// LevelToday is the version from which
+// LevelToday is the level from which
 //
 //   - a reader of a snapshot also needs today's permission (inodes/today.go), for which versions
 //     record what has become of their files (inodes/fate.go),

@@ -95,7 +95,7 @@ func (s Schedule) Drops(snapshots []SnapshotInfo, now Time) (names []string) {
 	return names
 }
 
-// Keeps is Retains by the rules before LevelRestore.
+// Keeps is Retains below LevelRestore.
 func Keeps(s Schedule, list []Time) []bool {
 	stays := s.recent(len(list))
 	for _, rule := range s.retentions() {

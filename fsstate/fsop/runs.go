@@ -2,7 +2,7 @@ package fsop
 
 import "encoding/binary"
 
-// LevelRuns is the version from which a call of a program's later run is never taken for a
+// LevelRuns is the level from which a call of a program's later run is never taken for a
 // retransmission. Caches are not concerned.
 const LevelRuns FeatureLevel = 11
 

@@ -15,12 +15,12 @@ type Schedule struct {
 // ScheduleKeepsMax bounds the sum of Hourly, Daily and Weekly.
 const ScheduleKeepsMax = 128
 
-// LevelLongSchedule is the version from which the default schedule outlasts a long weekend. A state
+// LevelLongSchedule is the level from which the default schedule outlasts a long weekend. A state
 // that reaches it with exactly the earlier default gets the new one. Caches are not concerned.
 const LevelLongSchedule FeatureLevel = 11
 
 // DefaultSchedule returns the schedule of a new cluster. Replicas make their first state with it, so
-// it must never change for released rules.
+// it must never change for released levels.
 func (r FeatureLevel) DefaultSchedule() Schedule {
 	switch {
 	case r >= LevelLongSchedule:

@@ -7,14 +7,14 @@ import (
 )
 
 // Settings list the clients of the cluster. They begin with what the replicas' cluster.toml files
-// say, and change by orders and by rescues. Unless IgnoresFiles, they also change with a quorum of
+// say, and change by commands and by rescues. Unless IgnoresFiles, they also change with a quorum of
 // those files (VoteSettings). They are immutable.
 type Settings struct {
 	Version uint64        // the number of changes, from 1
 	Members []Member      // by number
 	Highest FrontEnd      // the highest number ever given: export policies and replies refer to numbers, so none is reused
-	Removed []FrontEnd    // by orders, after an order gave them a key, or as operators (LevelRevoked): no file restores them
-	Resized Resized       // which limits an order has set: it overrides the file
+	Removed []FrontEnd    // by commands, after a command gave them a key, or as operators (LevelRevoked): no file restores them
+	Resized Resized       // which limits a command has set: it overrides the file
 	Taken   Configuration // cluster.toml as it was taken over last; once IgnoresFiles, only rescues change its members
 }
 
@@ -26,8 +26,8 @@ type Member struct {
 	ID       FrontEnd
 	Name     string
 	Backup   bool   // may copy the whole state
-	Operator bool   // may give orders
-	Key      []byte // unless an order replaced it: see MemberKey
+	Operator bool   // may give commands
+	Key      []byte // unless a command replaced it: see MemberKey
 	Number   uint32 // of the key
 }
 

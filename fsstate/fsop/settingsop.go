@@ -3,7 +3,7 @@ package fsop
 // SetSettings changes the settings. It takes effect with the operations that are ordered after it.
 type SetSettings struct {
 	Command   []byte // an encoded SettingsCommand
-	Signature []byte // of an operator, on SettingsCommandDomain and then Order
+	Signature []byte // of an operator, on SettingsCommandDomain and then Command
 }
 
 // SettingsCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice.
@@ -15,15 +15,15 @@ type SettingsCommand struct {
 	Remove    []FrontEnd // refused from then on
 }
 
-// SettingsCommandDomain precedes the order in the signed message, so that the signature is valid for
+// SettingsCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const SettingsCommandDomain = "bfsd/settings/1 "
 
-// EncodeSettingsCommand returns the encoding of an order.
+// EncodeSettingsCommand returns the encoding of a command.
 func EncodeSettingsCommand(o *SettingsCommand) []byte { return AppendValue(nil, o) }
 
 // SetSettingsResult answers SetSettings:
-//   - EPERM: no operator signed the order
+//   - EPERM: no operator signed the command
 //   - ENOTSYNC: it does not replace the version in force
 //   - ENOSPC: the files exceed the new limits
 //   - ENOENT: a client to remove is not a member

@@ -20,7 +20,7 @@ type SnapshotCommand struct {
 type RestoreCommand struct {
 	Snapshot string
 	// Path is absolute, without "." and ".."; symbolic links are not followed. The snapshot must
-	// have it, unless the order undoes the last restore.
+	// have it, unless the command undoes the last restore.
 	Path string
 	To   string // where they go instead; it must not exist, but its directory must. "": at Path
 	Undo string // the name of the snapshot that is taken first
@@ -68,7 +68,7 @@ func (*CommandSnapshots) Kind() Kind { return KindCommandSnapshots }
 // Kind implements Args.
 func (*DescribeSnapshots) Kind() Kind { return KindDescribeSnapshots }
 
-// LevelRestoreChanges is the version from which a restore visits only what has changed since its
+// LevelRestoreChanges is the level from which a restore visits only what has changed since its
 // snapshot, and brings a replaced file back at once. Caches are not concerned.
 const LevelRestoreChanges FeatureLevel = 10
 

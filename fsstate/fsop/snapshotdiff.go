@@ -60,7 +60,7 @@ const NoNames = 1<<63 - 1
 // and Ctime. Before LevelOwnAttr it is answered like NoNames.
 const OwnAttr = NoNames + 1
 
-// LevelOwnAttr is the version from which ListNames knows OwnAttr. With it, a follower of the audit
+// LevelOwnAttr is the level from which ListNames knows OwnAttr. With it, a follower of the audit
 // log sees the changes that share an earlier record. Caches are not concerned: they do not answer it.
 const LevelOwnAttr FeatureLevel = 9
 

@@ -10,7 +10,7 @@ import (
 // snapshot before its time.
 type SetSnapshots struct {
 	Command   []byte // an encoded SnapshotSetCommand
-	Signature []byte // of an operator, on SnapshotSetCommandDomain and then Order
+	Signature []byte // of an operator, on SnapshotSetCommandDomain and then Command
 }
 
 // SnapshotSetCommand is what an operator signs. Like a PolicyCommand it cannot be executed twice. It has
@@ -22,17 +22,17 @@ type SnapshotSetCommand struct {
 	Schedule *Schedule // nil: as before. Snapshots that a new one does not keep go with its first snapshot
 }
 
-// SnapshotSetCommandDomain precedes the order in the signed message, so that the signature is valid for
+// SnapshotSetCommandDomain precedes the command in the signed message, so that the signature is valid for
 // nothing else.
 const SnapshotSetCommandDomain = "bfsd/snapshots/1 "
 
 const snapshotSetCommandMax = LayersMax * (SnapshotNameMax + 4)
 
-// EncodeSnapshotSetCommand returns the encoding of an order.
+// EncodeSnapshotSetCommand returns the encoding of a command.
 func EncodeSnapshotSetCommand(o *SnapshotSetCommand) []byte { return AppendValue(nil, o) }
 
 // SetSnapshotsResult answers SetSnapshots:
-//   - EPERM: no operator signed the order
+//   - EPERM: no operator signed the command
 //   - ENOTSYNC: it does not replace the version in force
 //   - EINVAL: the new name or the schedule is invalid
 //   - ENOENT: a snapshot to delete does not exist

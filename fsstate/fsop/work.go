@@ -11,7 +11,7 @@ func (op *Op) Work() int {
 	return work(op.Args)
 }
 
-// heavy is the kinds that work knows, with the rules from which replicas count them.
+// heavy is the kinds that work knows, with the level from which replicas count them.
 var heavy = [KindEnd]FeatureLevel{
 	KindCopyRange: LevelXattrs, KindDeallocate: LevelReach, KindUpkeep: LevelReach,
 	KindRead: LevelReach, KindReadDir: LevelReach, KindObserve: LevelReach, KindFill: LevelFill,
@@ -45,7 +45,7 @@ func work(args Args) int {
 }
 
 // EncodedWork is the work of an ordered operation, which may have an arrival. An invalid one has
-// none. It depends on the rules, because batches were cut by those of their time.
+// none. It depends on the level, because batches were cut at the level of their time.
 func EncodedWork(b []byte, level FeatureLevel) int {
 	if bundle, ok := CutBundle(b); ok && level >= LevelBundles {
 		return bundle.work()

@@ -15,7 +15,7 @@ func TestTheWorkOfACopyIsItsLength(t *testing.T) {
 	}
 }
 
-func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
+func TestHeavyOperationsAreWorkFromTheirLevelOn(t *testing.T) {
 	files := make([]Handle, RemovedMax)
 	for _, args := range []Args{
 		&Deallocate{Length: SizeMax}, &Upkeep{}, &Read{Count: IOMax}, &ReadDir{}, &Observe{}, &ListNames{},
@@ -24,7 +24,7 @@ func TestHeavyOperationsAreWorkFromTheirRulesOn(t *testing.T) {
 		op := &Op{Args: args}
 		before, now := EncodedWork(EncodeOp(op), LevelReach-1), EncodedWork(EncodeOp(op), LevelReach)
 		if before != 0 || now < IOMax/4 || now > IOMax || (op.Work() == 0) != args.Kind().ReadOnly() {
-			t.Errorf("%T counts as %d bytes, by earlier rules as %d, and for a front end as %d", args, now, before, op.Work())
+			t.Errorf("%T counts as %d bytes, at earlier levels as %d, and for a front end as %d", args, now, before, op.Work())
 		}
 	}
 }

@@ -68,11 +68,11 @@ func (s *site) plan(n int, newcomers ...*world.Replica) []*world.Replica {
 	return next
 }
 
-// order orders the plan, and waits until the new group has a checkpoint of its own.
-func (s *site) order(next []*world.Replica) {
+// submitChange submits the plan, and waits until the new group has a checkpoint of its own.
+func (s *site) submitChange(next []*world.Replica) {
 	s.t.Helper()
 	want := s.Ledger().Plan.Epoch
-	s.Order(next...)
+	s.SubmitChange(next...)
 	s.Await(func() error {
 		now := s.Operator().Cluster().Epoch
 		for _, m := range next {
@@ -86,7 +86,7 @@ func (s *site) order(next []*world.Replica) {
 
 func (s *site) change(n int, newcomers ...*world.Replica) {
 	s.t.Helper()
-	s.order(s.plan(n, newcomers...))
+	s.submitChange(s.plan(n, newcomers...))
 }
 
 // keepWorking makes and looks up directories over one connection until stop is called. No call may

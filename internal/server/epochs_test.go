@@ -47,7 +47,7 @@ func TestFourReplicasBecomeSevenAndFourWhileUsersWork(t *testing.T) {
 				if got := added[0].Published(); !got.Joins() || !got.Epoch.Joining.Recent {
 					t.Errorf("a newcomer that has made its offer is %+v", got.Epoch)
 				}
-				s.order(next)
+				s.submitChange(next)
 				s.work(added[2].Member, 1)
 				s.expectOnlyCurrentKeys()
 				if _, text := added[0].Get("/metrics"); !strings.Contains(text, "\nbfsd_replicas 7\n") || !strings.Contains(text, "\nbfsd_epoch 1\n") {
@@ -126,7 +126,7 @@ func TestAReplicaSleepsThroughSeveralEpochs(t *testing.T) {
 				}
 				next := s.plan(4)
 				s.Must(s.Replicas[3].Stop())
-				s.order(next)
+				s.submitChange(next)
 				s.change(4)
 				s.change(4, s.newcomer(1))
 				s.start(s.Cluster, 3)
@@ -151,7 +151,7 @@ func TestOffersSurviveRestarts(t *testing.T) {
 		}
 		s.restartAll(s.Cluster)
 		s.Must(successor.Stop())
-		s.order(next)
+		s.submitChange(next)
 		s.start(s.Cluster, 3)
 		s.work(s.desk.Member, 40)
 		s.awaitAgreement()
@@ -171,7 +171,7 @@ func TestAReplicaWhoseKeyIsTakenOffersAnother(t *testing.T) {
 		must(0, auth.WriteKeyFile(filepath.Join(next[2].Dir, filepath.Base(file)), key, nil))(t)
 		s.start(s.Cluster, 2)
 		s.AwaitOffers(next...)
-		s.order(next)
+		s.submitChange(next)
 		s.expectOnlyCurrentKeys()
 	})
 }
@@ -204,7 +204,7 @@ func TestReplicasMoveToAddressesThatTheyCanBind(t *testing.T) {
 		for i, m := range s.Replicas {
 			m.StatusPage, m.NFS = at(hosts[i]).Status, at(hosts[i]).NFS
 		}
-		s.order(s.Replicas)
+		s.submitChange(s.Replicas)
 		stopDesk()
 		stopMount()
 		s.work(s.Replicas[0].Member, 1)
@@ -266,7 +266,7 @@ func TestAnEditedFileReplacesAKeyInALaterEpoch(t *testing.T) {
 			plan.From[3], plan.Replicas[3].Key = file.Replicas[3].Key, file.Replicas[3].Key
 		})
 		s.AwaitOffers(s.Replicas...)
-		s.order(s.Replicas)
+		s.submitChange(s.Replicas)
 		s.expectOnlyCurrentKeys()
 		s.work(s.desk.Member, 1)
 	})
@@ -297,20 +297,20 @@ func TestANewReplicaRecoversInItsTurn(t *testing.T) {
 	})
 }
 
-func TestTheKeysOfASealedReplicaStaySealed(t *testing.T) {
+func TestTheKeysOfAnEncryptedReplicaStayEncrypted(t *testing.T) {
 	tier.Long(t)
 	simulate(t, func(t *testing.T, s *site) {
 		m := s.Replicas[1]
 		file := filepath.Join(m.Dir, "key")
 		m.PassphraseFile = filepath.Join(s.Dir, "passphrase")
-		sealed := must(auth.EncodeKeyFile(must(readKey(file))(s.t), []byte("secret")))(s.t)
-		must(0, errors.Join(os.WriteFile(m.PassphraseFile, []byte("secret\n"), 0o600), os.WriteFile(file, sealed, 0o600)))(s.t)
+		encrypted := must(auth.EncodeKeyFile(must(readKey(file))(s.t), []byte("secret")))(s.t)
+		must(0, errors.Join(os.WriteFile(m.PassphraseFile, []byte("secret\n"), 0o600), os.WriteFile(file, encrypted, 0o600)))(s.t)
 		s.startAll()
 		s.change(4)
 		s.restart(s.Cluster, 1)
 		s.change(4)
-		if files := keyFiles(s.Replicas[1]); len(files) != 1 || !clusterdir.Sealed(files[0]) {
-			t.Errorf("want one sealed key, got %q", files)
+		if files := keyFiles(s.Replicas[1]); len(files) != 1 || !clusterdir.IsEncrypted(files[0]) {
+			t.Errorf("want one encrypted key, got %q", files)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func TestAGatewayIsThrottledAcrossEpochsUntilItIsReleased(t *testing.T) {
 			}
 			<-time.After(time.Second)
 		}
-		s.order(next)
+		s.submitChange(next)
 		if throttle(1); !slow() {
 			t.Error("the throttle ends with the epoch, before newcomers vote")
 		}

@@ -31,7 +31,7 @@ func (n Node) use() Use { return Use{Bytes: n.Used, Files: 1} }
 
 // Files tells accounts about the inodes, exports and snapshots of a state.
 type Files interface {
-	// Level returns the rules in force.
+	// Level returns the level in force.
 	Level() fsop.FeatureLevel
 	// Node reads a live inode.
 	Node(r tree.Reader, ino uint64) (Node, bool)
@@ -95,7 +95,7 @@ func (f *Finder) defaultLimits(dir Node) Limits {
 // isAccount reports whether a directory must have an account.
 func (f *Finder) isAccount(dir Node) bool {
 	a := f.view().Account(dir.Ino)
-	return a.IsOrdered() || f.defaultLimits(dir).IsSet() || (f.head.Exports && f.isExported(dir.Ino))
+	return a.IsConfigured() || f.defaultLimits(dir).IsSet() || (f.head.Exports && f.isExported(dir.Ino))
 }
 
 // TermsOf returns the terms that a live directory's account must have.

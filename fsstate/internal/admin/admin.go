@@ -35,7 +35,7 @@ func (t *Tables) SetQuota(a *fsop.SetQuota) *fsop.SetQuotaResult {
 	var o fsop.QuotaCommand
 	s := t.Members.DecodeCommand(fsop.QuotaCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
-		s = t.Files.OrderQuotas(&o)
+		s = t.Files.ApplyQuotaCommand(&o)
 	}
 	return &fsop.SetQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion()}
 }
@@ -46,7 +46,7 @@ func (t *Tables) SetDirQuota(a *fsop.SetDirQuota) *fsop.SetDirQuotaResult {
 	refused, s := 0, t.Members.DecodeCommand(fsop.DirQuotaCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
 		t.Members.Command.Command = auditlog.DirQuotaChanges(t.Files.View(), &o)
-		refused, s = t.Files.OrderDirQuotas(&o)
+		refused, s = t.Files.ApplyDirQuotaCommand(&o)
 	}
 	return &fsop.SetDirQuotaResult{Head: fsop.Head{Status: s}, Version: t.Files.State.QuotaVersion(), Refused: uint32(refused)}
 }
@@ -56,7 +56,7 @@ func (t *Tables) SetHeld(a *fsop.SetHeld) *fsop.SetHeldResult {
 	var o fsop.HeldCommand
 	s := t.Members.DecodeCommand(fsop.HeldCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
-		s = t.Files.OrderHeld(&o)
+		s = t.Files.ApplyHeldCommand(&o)
 	}
 	return &fsop.SetHeldResult{Head: fsop.Head{Status: s}}
 }
@@ -66,13 +66,13 @@ func (t *Tables) SetSnapshots(a *fsop.SetSnapshots) *fsop.SetSnapshotsResult {
 	var o fsop.SnapshotSetCommand
 	s := t.Members.DecodeCommand(fsop.SnapshotSetCommandDomain, a.Command, a.Signature, &o)
 	if s == fsop.OK {
-		s = t.orderSnapshots(&o)
+		s = t.applySnapshotCommand(&o)
 	}
 	return &fsop.SetSnapshotsResult{Head: fsop.Head{Status: s}, Version: t.Files.State.SnapshotsVersion()}
 }
 
-// orderSnapshots executes an operator's command, whose signature has been verified.
-func (t *Tables) orderSnapshots(o *fsop.SnapshotSetCommand) fsop.Status {
+// applySnapshotCommand executes an operator's command, whose signature has been verified.
+func (t *Tables) applySnapshotCommand(o *fsop.SnapshotSetCommand) fsop.Status {
 	before := t.Files.State.Snapshots
 	switch {
 	case o.Replaces != t.Files.State.SnapshotsVersion():

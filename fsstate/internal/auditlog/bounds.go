@@ -45,7 +45,7 @@ func (t *Table) Upkeep() {
 	t.putNotice(t.View().nextNotice(t.State.WallTime()))
 }
 
-// shrink drops up to so many chunks while the history is too large. The source that holds most
+// shrink drops up to so many chunks while the audit log is too large. The source that holds most
 // loses its oldest, so a flood cannot push out the records of a quiet source.
 func (t *Table) shrink(chunks int) {
 	for v := t.View(); chunks > 0 && v.used() > v.size(); v = t.View() {

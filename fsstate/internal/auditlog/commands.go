@@ -12,7 +12,7 @@ import (
 // commandMax bounds the text of a command, so that its record fits into a chunk.
 const commandMax = 1024
 
-// Set executes an order whose signature is an operator's. The order is recorded even if it ends
+// Set executes a command whose signature is an operator's. The command is recorded even if it ends
 // the recording.
 func (t *Table) Set(o *fsop.AuditLogCommand, by string) fsop.Status {
 	h := t.Head

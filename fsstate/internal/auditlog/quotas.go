@@ -16,10 +16,10 @@ type DirQuotaChange struct {
 // DirQuotaChanges compares a command with the quotas that it is about to replace, because it repeats
 // the limits that stay.
 func DirQuotaChanges(v inodes.View, o *fsop.DirQuotaCommand) (list []DirQuotaChange) {
-	for _, q := range o.Dirs[:min(len(o.Dirs), fsop.DirQuotasOrderedMax)] {
+	for _, q := range o.Dirs[:min(len(o.Dirs), fsop.DirQuotasPerCommandMax)] {
 		each := q.EachBytes|q.EachFiles != 0
 		c := DirQuotaChange{q, !each || q.MaxBytes|q.MaxFiles != 0, each}
-		if was := orderedAt(v, q.Path); v.State.FeatureLevel >= fsop.LevelHeld && was != q {
+		if was := configuredAt(v, q.Path); v.State.FeatureLevel >= fsop.LevelHeld && was != q {
 			c.own = was.MaxBytes != q.MaxBytes || was.MaxFiles != q.MaxFiles
 			c.each = was.EachBytes != q.EachBytes || was.EachFiles != q.EachFiles
 		}
@@ -28,7 +28,7 @@ func DirQuotaChanges(v inodes.View, o *fsop.DirQuotaCommand) (list []DirQuotaCha
 	return list
 }
 
-func orderedAt(v inodes.View, path string) (q fsop.DirQuota) {
+func configuredAt(v inodes.View, path string) (q fsop.DirQuota) {
 	if dirs := v.SurveyQuotas(&fsop.SurveyQuotas{Path: path, Alone: true}).Dirs; len(dirs) > 0 {
 		q = dirs[0].Use.Quota
 	}

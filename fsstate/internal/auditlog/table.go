@@ -29,14 +29,14 @@ func chunkKey(id fsop.Source, index uint64) tree.Key {
 	return tree.Key{Hi: layout.AuditLogTag + 2 + uint64(id), Lo: index}
 }
 
-// View reads the history of a state. Head is always what the tree has; the zero value if nothing.
+// View reads the audit log of a state. Head is always what the tree has; the zero value if nothing.
 type View struct {
 	inodes.View
 	Head    *fsop.AuditLogHead
 	Members *member.Roster
 }
 
-// Table changes the history.
+// Table changes the audit log.
 type Table struct {
 	Keys    layout.Part
 	State   *inodes.State // read-only, like Members

@@ -87,7 +87,7 @@ func (v View) HasComputableHandles() bool {
 }
 
 // isComputable judges a stored record. Exported directories are excepted, because MOUNT hands out
-// their handles. So are those that a first state has for its exports: under any rules they get
+// their handles. So are those that a first state has for its exports: at any level they get
 // their generations from the seed, and times near zero.
 func (v View) isComputable(ino uint64, record []byte) bool {
 	var n Inode

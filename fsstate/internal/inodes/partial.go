@@ -23,15 +23,15 @@ type Partial interface {
 
 // Watching returns the view of a partial state, and the record of what queries on that view need.
 func (v View) Watching(p Partial) (View, *Needed) {
-	v.Needed = &Needed{copy: p}
+	v.Needed = &Needed{cache: p}
 	v.Needed.Read = v.Needed.room[:0]
 	return v, v.Needed
 }
 
-// Needed collects what a query of a Copy depends on.
+// Needed collects what a query of a Cache depends on.
 type Needed struct {
-	copy    Partial
-	Lacking bool     // the copy lacks something
+	cache   Partial
+	Lacking bool     // the cache lacks something
 	Unread  bool     // namely bytes of a large file or large attributes, which no Observe brings
 	Missing []uint64 // the inodes that it lacks
 	Read    []fsop.Relative
@@ -84,32 +84,32 @@ func (v View) notedRegion(n *Inode) (dir uint64, ok bool) {
 
 // needAbsence notes that a query relies on a directory's lack of a name.
 func (v View) needAbsence(dir uint64, name string) {
-	if !v.Needed.copy.HasEntries(dir) {
+	if !v.Needed.cache.HasEntries(dir) {
 		note, _ := v.Get(layout.AbsentKey(&v.State.Seed, dir, name))
 		v.Needed.Lacking = v.Needed.Lacking || string(note) != name
 	}
 }
 
-func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.copy.HasEntries(dir) }
+func (d *Needed) entries(dir uint64) { d.Lacking = d.Lacking || !d.cache.HasEntries(dir) }
 
 func (d *Needed) xattrs(n *Inode) { d.Lacking, d.Unread = true, n.Xattrs > XattrsCached }
 
-// lacks reports whether the copy lacks any of count bytes of a file, and notes that. Such a read
+// lacks reports whether the cache lacks any of count bytes of a file, and notes that. Such a read
 // needs no room for its result.
 func (d *Needed) lacks(ino, offset, count uint64) bool {
-	if !d.copy.HasPages(ino) && !d.copy.HasPiece(ino, offset, offset+count) {
+	if !d.cache.HasPages(ino) && !d.cache.HasPiece(ino, offset, offset+count) {
 		d.Lacking, d.Unread = true, true
 	}
 	return d.Unread
 }
 
-// contents copies what the copy has of a large file to data. The tree has the contents of small
+// contents copies what the cache has of a large file to data. The tree has the contents of small
 // ones: done is false.
 func (d *Needed) contents(ino, offset uint64, data []byte) (done bool) {
-	if d.copy.HasPages(ino) {
+	if d.cache.HasPages(ino) {
 		return false
 	}
-	if !d.copy.ReadPieces(ino, offset, data) {
+	if !d.cache.ReadPieces(ino, offset, data) {
 		d.Lacking, d.Unread = true, true
 	}
 	return true

@@ -19,8 +19,8 @@ import (
 const (
 	// CountedAtOnce is how many inodes each change counts before LevelReach.
 	CountedAtOnce = 100
-	// CountedByOrder is how many a command about quotas counts at most.
-	CountedByOrder = 5000
+	// CountedByCommand is how many a command about quotas counts at most.
+	CountedByCommand = 5000
 
 	// SillyMax bounds a name that clients give to an open file, in bytes. Longer ones count for a
 	// quota.
@@ -29,7 +29,7 @@ const (
 
 // quotas is the part of the State about quotas. It has a pair of its own.
 type quotas struct {
-	version uint64 // the number of orders so far
+	version uint64 // the number of commands so far
 	on      bool
 	counted uint64 // the owners' pairs have all inodes up to this number; InoMax: all there are, and new ones
 	bytes   uint64 // for EveryUser; 0: no limit
@@ -145,7 +145,7 @@ func (t *Table) RestartCounts() {
 	if t.State.exportQuotas.on {
 		t.restartExportQuotas(t.View().ExportUse())
 	}
-	t.countFiles(CountedByOrder)
+	t.countFiles(CountedByCommand)
 }
 
 // countFiles counts some more of the inodes that existed before the first quota, if that is not

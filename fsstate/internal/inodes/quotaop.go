@@ -9,8 +9,8 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// OrderQuotas executes an operator's command, whose signature has been verified.
-func (t *Table) OrderQuotas(o *fsop.QuotaCommand) fsop.Status {
+// ApplyQuotaCommand executes an operator's command, whose signature has been verified.
+func (t *Table) ApplyQuotaCommand(o *fsop.QuotaCommand) fsop.Status {
 	q := t.State.quotas
 	switch {
 	case o.Replaces != q.version:
@@ -32,7 +32,7 @@ func (t *Table) OrderQuotas(o *fsop.QuotaCommand) fsop.Status {
 	}
 	q.version = o.Replaces + 1
 	t.limitUsers(q, o.Users)
-	t.countFiles(CountedByOrder)
+	t.countFiles(CountedByCommand)
 	return fsop.OK
 }
 
@@ -96,7 +96,7 @@ type QuotaLimits struct {
 	version uint64
 	users   []fsop.UserQuota
 	exports []fsop.ExportUse
-	dirs    []accounts.Ordered
+	dirs    []accounts.Configured
 	held    heldRule
 }
 
@@ -104,7 +104,7 @@ type QuotaLimits struct {
 func (v View) QuotaLimits() QuotaLimits {
 	r := QuotaLimits{version: v.State.quotas.version, users: v.quotaList(), exports: v.ExportUse(), held: v.State.heldRule}
 	if v.State.Accounts.On {
-		r.dirs = v.accounts().Ordered()
+		r.dirs = v.accounts().Configured()
 	}
 	return r
 }
@@ -121,5 +121,5 @@ func (t *Table) AdoptQuotas(r QuotaLimits) {
 		t.restartExportQuotas(r.exports)
 		t.book.Adopt(r.dirs, t.contents())
 	}
-	t.countFiles(CountedByOrder)
+	t.countFiles(CountedByCommand)
 }

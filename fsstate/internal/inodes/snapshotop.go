@@ -80,7 +80,7 @@ func (t *Table) InitSnapshots(schedule fsop.Schedule, directory string) {
 	}
 }
 
-// UpgradeSchedule replaces the default schedule of earlier rules by that of the rules in force.
+// UpgradeSchedule replaces the default schedule of earlier levels by that of the level in force.
 // Any other schedule is an operator's choice, and stays.
 func (t *Table) UpgradeSchedule(before fsop.FeatureLevel) {
 	old, next := before.DefaultSchedule(), t.State.FeatureLevel.DefaultSchedule()

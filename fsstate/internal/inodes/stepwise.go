@@ -8,7 +8,7 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// By the rules before LevelRestore, a truncation moves the pages that snapshots share to their
+// Below LevelRestore, a truncation moves the pages that snapshots share to their
 // layer, in steps. Only a removal leaves pages at their keys. tail.go has the present way.
 
 // preserveEnd keeps the pages of a file from one on, before they are cut off. shrinkStep has seen

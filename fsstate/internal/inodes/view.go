@@ -11,7 +11,7 @@ type View struct {
 	tree.Reader
 	State  *State
 	Past   *Layer           // nil unless the view is of a snapshot (pastview.go)
-	Needed *Needed          // nil unless the state is a Copy, which may lack something
+	Needed *Needed          // nil unless the state is a Cache, which may lack something
 	known  map[uint64]above // by inode number; nil unless the view is remembering
 }
 

@@ -15,14 +15,14 @@ import (
 //     LevelAccess on it advances by as much as Wall, so it measures how long something has lasted
 //     although clocks are corrected.
 //
-// By the first rules both are the latest agreed time, or if that is not later, a nanosecond more
+// At level 1 both are the latest agreed time, or if that is not later, a nanosecond more
 // than before.
 
 const (
 	// wallSlack is how far agreed times may go back before file times follow. The clocks of two
 	// correct primaries differ by up to twice clock_skew_ms, so by 20 seconds with the default.
 	wallSlack = fsop.Time(20e9)
-	// wallSlackData is wallSlack by the rules before LevelAccess.
+	// wallSlackData is wallSlack below LevelAccess.
 	wallSlackData = fsop.Time(300e9)
 )
 
@@ -59,7 +59,7 @@ func progress(passed fsop.Time) fsop.Time {
 	return passed - passed/10
 }
 
-// tickData is Tick by the rules before LevelAccess.
+// tickData is Tick below LevelAccess.
 func (s *Super) tickData(now fsop.Time) fsop.Time {
 	before := s.WallTime()
 	last := now

@@ -7,7 +7,7 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// A Copy (fsstate/cache.go) of a part of the file system stays up to date because each operation
+// A Cache (fsstate/cache.go) of a part of the file system stays up to date because each operation
 // says which pairs of names and attributes it changed. File contents are not among them.
 
 // Effects collects the changes of one operation.

@@ -23,7 +23,7 @@ import (
 //	1<<63 | client      slot<<32 | part                          a part of the last reply to a client's slot
 //	5<<61 | machine     0                                        the duplicate-request cache's record of a machine
 //	6<<61 | machine     generation<<63 | xid<<31 | hash          the cached answer to a call of the machine
-//	7<<61 | …           …                                        the history of changes (see package history)
+//	7<<61 | …           …                                        the audit log (see package auditlog)
 //	1<<64 - 8           …                                        the queues of removed files (see inodes/removed.go)
 //	1<<64 - 7           …                                        the quotas of exports and other directories (see package accounts)
 //	1<<64 - 6           …                                        the list of snapshots, their schedule and upkeep (see inodes/snapshots.go)
@@ -36,7 +36,7 @@ import (
 //	1<<64 - 3           part                                     a part of the settings
 //	1<<64 - 3           1<<8 + part                              a part of the ledger of epochs
 //	1<<64 - 3           1<<32 + replica<<8 + part                a part of the configuration that a replica votes for
-//	1<<64 - 2           member                                   the key that an order gave to a member of the cluster
+//	1<<64 - 2           member                                   the key that a command gave to a member of the cluster
 //	1<<64 - 1           part                                     a part of the export policy
 //	15<<60 | …          …                                        the lock table (see lock/record.go)
 //

@@ -7,8 +7,8 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// Notes are facts for a Copy that are no pairs of the state. They lie among the keys of an inode, so
-// they leave the Copy with it. Earlier releases keep them without looking at them.
+// Notes are facts for a Cache that are no pairs of the state. They lie among the keys of an inode, so
+// they leave the Cache with it. Earlier releases keep them without looking at them.
 const (
 	slotRegion = 3 << 60
 	slotAbsent = slotRegion | 1<<56
@@ -18,7 +18,7 @@ const (
 // RegionKey is the key of the note with an inode's export root, or 0.
 func RegionKey(ino uint64) tree.Key { return tree.Key{Hi: ino, Lo: slotRegion} }
 
-// AbsentKey is the key of the note with a name that a directory lacks, unless the Copy has its entry.
+// AbsentKey is the key of the note with a name that a directory lacks, unless the Cache has its entry.
 func AbsentKey(seed *fsop.Seed, dir uint64, name string) tree.Key {
 	return tree.Key{Hi: dir, Lo: slotAbsent | (EntrySlot(seed, name)&^SlotEntry)>>CollisionBits}
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // Super is the superblock: the counters and limits of the whole file system. Its record is
-// big-endian, in this order, after a magic number that identifies the format. By LevelFirst the
-// record is that of the first releases. By later rules it has another magic number, which those
-// releases refuse, and has the fields from rules on, from LevelAccess on with ahead, and from
+// big-endian, in this order, after a magic number that identifies the format. At LevelFirst the
+// record is that of the first releases. At later levels it has another magic number, which those
+// releases refuse, and has the fields from FeatureLevel on, from LevelAccess on with ahead, and from
 // LevelNarrowNumbers on with the two after that. Once the handles are renewed, it ends with their
 // two fields.
 type Super struct {
@@ -34,7 +34,7 @@ type Super struct {
 
 	// Older directories and snapshots keep their wide inode numbers until LevelToday (inodes/numbers.go). Both
 	// fields are 0 if the state began with narrow ones.
-	FirstNarrowDir uint64 // NextIno when the rules reached LevelNarrowNumbers
+	FirstNarrowDir uint64 // NextIno when the level reached LevelNarrowNumbers
 	LastWideLayer  uint64 // the ID of the last snapshot before that
 
 	// Both fields are zero until the handles are renewed (inodes/handles.go).
@@ -98,7 +98,7 @@ func (s *Super) Decode(b []byte) error {
 	case len(b) == SuperLen && binary.BigEndian.Uint64(b) == superMagic:
 		s.FeatureLevel = fsop.LevelFirst
 	case len(b) >= SuperLen+4 && binary.BigEndian.Uint64(b) == superMagicLevel:
-		// Later rules may have a longer record, so the version is checked before the length.
+		// Later levels may have a longer record, so the level is checked before the length.
 		s.FeatureLevel = fsop.FeatureLevel(binary.BigEndian.Uint32(b[SuperLen:]))
 		if s.FeatureLevel > fsop.LevelNewest {
 			return &fsop.LevelError{FeatureLevel: s.FeatureLevel}

@@ -96,7 +96,7 @@ func (l *locking) count(ino, client uint64, by int64) {
 }
 
 // room reports whether the table may take n more records of a client, which may not be in it yet
-// (0). By the first rules this evicts expired clients from a full table; by later ones makeRoom
+// (0). At level 1 this evicts expired clients from a full table; at later ones makeRoom
 // does.
 func (l *locking) room(client, n uint64) bool {
 	if l.state.FeatureLevel < fsop.LevelLocks && !l.hasRoom(n) {

@@ -17,8 +17,8 @@ const (
 	// outage. Front ends send LockRenew every ten minutes or so. During an outage nobody could hear
 	// the clients, so their silence counts from its end.
 	WatchGap = 2 * fsop.LockExpiry
-	// ReapMax is how many of the oldest clients the first rules check for expiry when the table is
-	// full. Later rules check lockReapRound clients, in turn.
+	// ReapMax is how many of the oldest clients level 1 checks for expiry when the table is
+	// full. Later levels check lockReapRound clients, in turn.
 	ReapMax       = 64
 	lockReapRound = 4096
 )
@@ -80,7 +80,7 @@ func (table *Table) ClocksCorrected() {
 
 func (l *locking) hasExpired(client uint64) bool { return l.now-l.seenAt(client) > silence(l.state) }
 
-// expired returns the expired clients whose locks conflict with the wanted one. By the first rules
+// expired returns the expired clients whose locks conflict with the wanted one. At level 1
 // it returns only one, because waiting requests may take what that client leaves.
 func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 	if f.heard != 0 && l.now-f.heard <= silence(l.state) {
@@ -102,8 +102,8 @@ func (l *locking) expired(f *fileLocks, want *heldLock) (dead []uint64) {
 }
 
 // makeRoom drops expired clients if the table has no room for n more records. An operation must
-// call it before it looks for conflicts, because waiting requests take what the clients leave. By
-// the first rules, room does this.
+// call it before it looks for conflicts, because waiting requests take what the clients leave. At
+// level 1, room does this.
 func (l *locking) makeRoom(n uint64) {
 	if l.state.FeatureLevel < fsop.LevelLocks || l.hasRoom(n) {
 		return

@@ -28,7 +28,7 @@ func nameKey(s *inodes.State, machine string, c *fsop.LockClient) tree.Key {
 }
 
 // roaming returns the table's entries for a client with a lease. There are several only if it has
-// locked from several addresses by earlier rules.
+// locked from several addresses at earlier levels.
 func (v View) roaming(c *fsop.LockClient) []lockClient {
 	if !roams(v.State, c.Name) {
 		return nil

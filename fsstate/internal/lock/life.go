@@ -21,8 +21,8 @@ import (
 // the last life's.
 const LivesMax = 8
 
-// lives returns the clients with a name, in the order in which they entered the table. By the first
-// rules there is at most one.
+// lives returns the clients with a name, in the order in which they entered the table. At level 1
+// there is at most one.
 func (v View) lives(machine string, name *fsop.LockClient) []lockClient {
 	var all []lockClient
 	b, _ := v.Get(nameKey(v.State, machine, name))
@@ -90,7 +90,7 @@ func (l *locking) clientOf(machine string, name *fsop.LockClient, state uint32) 
 	return c.number
 }
 
-// endsFormerLife applies the first rules: a newer state than before ends what the client held.
+// endsFormerLife applies the rule of level 1: a newer state than before ends what the client held.
 //
 // An older state changes nothing, because the call was delayed, or the client has lost count. Nor
 // does a newer one if the client has locks on files that the front end does not serve, and so

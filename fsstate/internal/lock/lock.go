@@ -136,7 +136,7 @@ func (l *locking) acquire(ino uint64, want *heldLock) (downgraded bool) {
 	merged := *want
 	var joined, reduced []*heldLock
 	left := slices.Clone(l.file(ino).held.of(want.owner))
-	for n := len(left) + 1; n > len(left); { // repeats only for locks that an owner took by several handles under the first rules
+	for n := len(left) + 1; n > len(left); { // repeats only for locks that an owner took by several handles at level 1
 		n = len(left)
 		left = slices.DeleteFunc(left, func(h *heldLock) bool {
 			join := h.exclusive == want.exclusive && (h.overlaps(merged.first, merged.last) || adjacent(h, &merged))

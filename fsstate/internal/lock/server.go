@@ -8,7 +8,7 @@ import (
 // From LevelLocks on, the address of the server that a process calls is part of the owner of its
 // locks. Two cases remain in which it is not known:
 //
-//   - Locks from the time of the first rules have no server.
+//   - Locks from the time of level 1 have no server.
 //   - The address changes if a client's calls go through an address translation that picks another
 //     front end.
 //
@@ -90,8 +90,8 @@ func (f *fileLocks) has(owner lockOwner) bool {
 	return len(f.held.of(owner))+len(f.requests.of(owner)) > 0
 }
 
-// identity returns what distinguishes an owner from others: everything but its handle, or by the
-// first rules everything but the server.
+// identity returns what distinguishes an owner from others: everything but its handle, or at level 1
+// everything but the server.
 func identity(s *inodes.State, o lockOwner) lockOwner {
 	if s.FeatureLevel >= fsop.LevelLocks {
 		o.oh = ""

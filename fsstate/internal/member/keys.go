@@ -14,14 +14,14 @@ import (
 
 // Limits of the table of members' keys.
 const (
-	// KeysMax is the maximum number of members that have a key by an order.
+	// KeysMax is the maximum number of members that have a key by a command.
 	KeysMax       = 1024
 	memberKeyHead = 8 + 4
 )
 
 // memberKeys is the table in force, nil if it is empty. It is immutable.
 type memberKeys struct {
-	version uint64           // the number of executed orders
+	version uint64           // the number of executed commands
 	keys    []fsop.MemberKey // by member
 }
 
@@ -119,7 +119,7 @@ func (ro *Roster) GetKeys() *fsop.GetKeysResult {
 	return r
 }
 
-// Key returns the key that a member has by an order; false if it has none.
+// Key returns the key that a member has by a command; false if it has none.
 func (ro *Roster) Key(member fsop.FrontEnd) (fsop.MemberKey, bool) {
 	_, keys := ro.MemberKeys()
 	if i, ok := slices.BinarySearchFunc(keys, member, byMember); ok {

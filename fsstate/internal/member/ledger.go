@@ -70,7 +70,7 @@ func (t *Table) describe(l fsop.Ledger, command []byte) string {
 	return "member: another plan for the replicas"
 }
 
-// dropRetiredVotes runs with the order, because the start of an epoch may change no stored byte.
+// dropRetiredVotes runs with the signed change, because the start of an epoch may change no stored byte.
 func (t *Table) dropRetiredVotes() {
 	for replica := range fsop.FrontEnd(t.Replicas) {
 		if !t.mayVote(replica) {
@@ -81,7 +81,7 @@ func (t *Table) dropRetiredVotes() {
 	t.super.Room = countRoom(t.tree.Reader(), t.Replicas)
 }
 
-// mayVote reports whether a front end is that of a replica that no order has retired.
+// mayVote reports whether a front end is that of a replica that no change has retired.
 func (t *Table) mayVote(via fsop.FrontEnd) bool {
 	l := t.roster.Ledger
 	return uint64(via) < uint64(t.Replicas) && (l == nil || !l.Retires(t.Epoch, via))

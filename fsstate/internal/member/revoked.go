@@ -12,7 +12,7 @@ import (
 // A cluster.toml has no version, so an old copy looks like an edit. From fsop.LevelRevoked on, the
 // state therefore remembers what files have taken from operators, and no file gives it back.
 // Dropped operators are in Settings.Removed. Former keys and roles are here, because earlier
-// releases decode Settings. Other clients return with the right file: orders revoke them for good.
+// releases decode Settings. Other clients return with the right file: commands revoke them for good.
 
 const revokedPart = ledgerPart + fsop.SettingsParts
 

@@ -16,7 +16,7 @@ const memberNameMax = 256 // bytes
 func byNumber(a, b fsop.Member) int { return cmp.Compare(a.ID, b.ID) }
 
 // normal returns a configuration in canonical form, so that files with the same meaning are equal:
-// members are sorted, and a key that an order has replaced is the new one, whichever of the two the
+// members are sorted, and a key that a command has replaced is the new one, whichever of the two the
 // file has.
 func normal(c fsop.Configuration, keys fsop.MemberKeys) fsop.Configuration {
 	c.Members = slices.Clone(c.Members)
@@ -94,9 +94,9 @@ func (t *Table) memberMayHave(member fsop.FrontEnd, key []byte) fsop.Status {
 	return t.keyIsFree(key)
 }
 
-// take applies what has changed between the configuration taken before and c. So a client that an
-// order added stays although no file has it, and one that an order removed stays away although
-// files still have it. Operators that orders added are the exception: they go when the files get
+// take applies what has changed between the configuration taken before and c. So a client that a
+// command added stays although no file has it, and one that a command removed stays away although
+// files still have it. Operators that commands added are the exception: they go when the files get
 // other operators. That is how the owner of the machines revokes a stolen operator's key.
 func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 	others := t.hasOtherOperators(s, c)
@@ -107,7 +107,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 		_, now := fsop.SearchMember(c.Members, m.ID)
 		if now || !before && (!m.Operator || !others) {
 			next = append(next, m)
-		} else if _, ordered := t.roster.Key(m.ID); ordered || (m.Operator && t.super.FeatureLevel >= fsop.LevelRevoked) {
+		} else if _, replaced := t.roster.Key(m.ID); replaced || (m.Operator && t.super.FeatureLevel >= fsop.LevelRevoked) {
 			s.Removed = append(s.Removed, m.ID)
 		}
 	}
@@ -132,7 +132,7 @@ func (t *Table) take(s *fsop.Settings, c fsop.Configuration) {
 }
 
 // hasOtherOperators reports whether c changes the operators of the configuration taken before. It
-// is no change if c only repeats orders that have added an operator or replaced its key.
+// is no change if c only repeats commands that have added an operator or replaced its key.
 func (t *Table) hasOtherOperators(s *fsop.Settings, c fsop.Configuration) bool {
 	before, now := operators(s.Taken.Members), operators(c.Members)
 	if t.super.FeatureLevel >= fsop.LevelRevoked {

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// settingsCommandMax is the maximum number of clients in one order.
+// settingsCommandMax is the maximum number of clients in one command.
 const settingsCommandMax = 64
 
 // SetSettings executes fsop.SetSettings.
@@ -50,7 +50,7 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 	return r
 }
 
-// changeMembers applies an order to settings.
+// changeMembers applies a command to settings.
 func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsCommand) fsop.Status {
 	for _, id := range o.Remove {
 		i, ok := fsop.SearchMember(s.Members, id)
@@ -146,7 +146,7 @@ func (t *Table) closeVote(s *fsop.Settings) {
 }
 
 // voteOf returns the first part of the configuration that a replica votes for. It is stored whole,
-// not as a digest, because an order may replace a key after the vote.
+// not as a digest, because a command may replace a key after the vote.
 func voteOf(replica fsop.FrontEnd) uint64 { return settingsVotes + uint64(replica)*fsop.SettingsParts }
 
 // hasQuorum reports whether 2f+1 replicas have a vote that agrees.

@@ -53,13 +53,13 @@ type Table struct {
 	super   *layout.Super
 	effects *layout.Effects
 
-	Command Command // of the current operation, for the history; its caller clears it
+	Command Command // of the current operation, for the audit log; its caller clears it
 }
 
 // Command is an operator's command. By is who signed it, because anybody may pass it on.
 type Command struct {
 	By      string
-	Command any // a decoded order, or a text
+	Command any // a decoded command, or a text
 }
 
 // NewTable returns the table in its part of a tree.
@@ -76,7 +76,7 @@ func (ro *Roster) SeesAll(via fsop.FrontEnd) bool {
 	return true
 }
 
-// MayAudit says whether a front end may read the history and the locks: an operator's, or one
+// MayAudit says whether a front end may read the audit log and the locks: an operator's, or one
 // that may have the whole state anyway.
 func (ro *Roster) MayAudit(via fsop.FrontEnd) fsop.Status {
 	switch {
@@ -88,7 +88,7 @@ func (ro *Roster) MayAudit(via fsop.FrontEnd) fsop.Status {
 	return fsop.EPERM
 }
 
-// DecodeCommand verifies an operator's signature on an order for a domain, and decodes the order.
+// DecodeCommand verifies an operator's signature on a command for a domain, and decodes the command.
 func (t *Table) DecodeCommand(domain string, command, signature []byte, into any) fsop.Status {
 	message := append([]byte(domain), command...)
 	switch {

@@ -15,7 +15,7 @@ import (
 //
 // When the whole cache is full, it evicts
 //
-//   - by the first rules, the answers of each machine in turn,
+//   - at level 1, the answers of each machine in turn,
 //   - from LevelData on, the oldest generation among several machines, so that answers to silent
 //     machines do not displace recent ones. The state then keeps the position of each machine's
 //     newest evicted answer (see Arrival).
@@ -23,9 +23,9 @@ import (
 const (
 	// dupShare says which fraction of the cache one generation of a machine may take.
 	dupShare = 4
-	// DupShareFirst is dupShare by the first rules.
+	// DupShareFirst is dupShare at level 1.
 	DupShareFirst = 16
-	// DupSweep is after how many answers the first rules look for expired ones.
+	// DupSweep is after how many answers level 1 looks for expired ones.
 	DupSweep = 64
 	// dupLooked is how many machines makeRoom compares before it evicts the oldest generation.
 	dupLooked = 16
@@ -37,7 +37,7 @@ type DupMachine struct {
 	count      uint64 // answers in it
 	older      uint64 // answers in the other one
 
-	// By the first rules: the time of the last answer in each.
+	// At level 1: the time of the last answer in each.
 	last, olderLast fsop.Time
 
 	// From LevelData on: the positions (Answer.Position) of the newer one's first answer, and of
@@ -46,7 +46,7 @@ type DupMachine struct {
 	gone                   uint64 // of the newest evicted answer
 }
 
-// The length of a record shows which rules wrote it. Numbers are big-endian.
+// The length of a record shows which level wrote it. Numbers are big-endian.
 const (
 	dupMachineFirst = 5 * 8
 	dupMachineLen   = 7 * 8
@@ -169,7 +169,7 @@ func (m *DupMachine) oldest() uint64 {
 	return m.lastAt
 }
 
-// sweep evicts by the first rules. It evicts the expired generations of the next machine, in order
+// sweep evicts as level 1 does. It evicts the expired generations of the next machine, in order
 // of their hashes. While the cache exceeds its capacity, it evicts others too, and goes on to
 // further machines.
 func (c *Cache) sweep() {

@@ -34,7 +34,7 @@ type Restorer struct {
 	*inodes.Table
 	Keys    layout.Part // layout.RestorePart
 	Effects *layout.Effects
-	Record  func(fsop.Source, fsop.Record) // adds to the history, whose paths depend on all names
+	Record  func(fsop.Source, fsop.Record) // adds to the audit log, whose paths depend on all names
 }
 
 func (t *Restorer) record(change fsop.Change, n *inodes.Inode, dir uint64, name string) {
@@ -92,7 +92,7 @@ func fits(s *inodes.State, n inodes.Need) bool {
 	return !inodes.Exceeds(s.Used(), n.Used, most) && !inodes.Exceeds(s.Bytes, n.Live, s.BytesMax) && !inodes.Exceeds(s.Inodes, n.Inodes, s.InodesMax)
 }
 
-// Start checks an order, takes its snapshot and records the restore. The caller stores the
+// Start checks a command, takes its snapshot and records the restore. The caller stores the
 // snapshots' head.
 func (t *Restorer) Start(o *fsop.RestoreCommand, r *fsop.CommandSnapshotsResult) {
 	v := t.View()

@@ -58,7 +58,7 @@ type Options struct {
 	ID             *uint32       // the replica of this machine; nil for none
 	Dir            string        // its data directory; "" is the one beside cluster.toml
 	Key            string        // a private key to check; "" is the one in Dir, if there is an ID
-	PassphraseFile string        // opens sealed keys
+	PassphraseFile string        // opens encrypted keys
 	Timeout        time.Duration // for each answer
 	Build          string        // of this program; "" is not compared
 

@@ -216,7 +216,7 @@ func TestDoctorFindings(t *testing.T) {
 		{"it runs elsewhere", func(p *patient) {
 			p.x.ID, p.x.idle, p.statuses[0].PID = new(uint32), true, 7
 		}, Wrong, "key", "replica 0 runs already, on another machine"},
-		{"sealed key", func(p *patient) {
+		{"encrypted key", func(p *patient) {
 			path := filepath.Join(p.dir(0), "key")
 			identity, err := clusterdir.ReadKey(path, "")
 			p.must(errors.Join(err, os.Remove(path)))

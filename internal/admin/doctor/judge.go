@@ -162,11 +162,11 @@ func (s Report) seeShared(client uint32) (replicas int) {
 	}))
 }
 
-// followers names the front ends that have promises of 2f+1 replicas.
-func (s Report) followers(cluster *config.Cluster) (names []string) {
+// leaseHolders names the front ends that have leases from 2f+1 replicas.
+func (s Report) leaseHolders(cluster *config.Cluster) (names []string) {
 	most := cluster.N() + len(cluster.Clients)
-	promised := func(r *Replica) []uint32 { return r.Followers[:min(len(r.Followers), most)] }
-	for _, id := range listedByMore(s, 2*cluster.F(), promised) {
+	granted := func(r *Replica) []uint32 { return r.Followers[:min(len(r.Followers), most)] }
+	for _, id := range listedByMore(s, 2*cluster.F(), granted) {
 		names = append(names, cluster.FrontEndName(wire.ClientID(id)))
 	}
 	slices.Sort(names)

@@ -143,7 +143,7 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	for _, absent := range s.absentGateways(cluster) {
 		fmt.Fprintf(w, "\ngateways %s\n", absent)
 	}
-	if names := s.followers(cluster); len(names) > 0 {
+	if names := s.leaseHolders(cluster); len(names) > 0 {
 		fmt.Fprintf(w, "\ngateways and programs that cache files: %s\n", strings.Join(names, ", "))
 	}
 	if names := s.certified(cluster.F()); len(names) > 0 {

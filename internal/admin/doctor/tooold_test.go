@@ -12,9 +12,9 @@ import (
 
 // reportOf has a running replica for each feature level.
 func reportOf(common observe.Status, levels ...*observe.LevelStatus) (report Report) {
-	for id, rules := range levels {
+	for id, featureLevel := range levels {
 		common.ID = uint32(id)
-		common.FeatureLevel = rules
+		common.FeatureLevel = featureLevel
 		report.Replicas = append(report.Replicas, Replica{Up: true, Status: common})
 	}
 	report.Verdict = Judge(0, report.Replicas)
@@ -26,8 +26,8 @@ func atLevel(inForce, supported uint32) *observe.LevelStatus {
 }
 
 func TestAClusterThatIsTooOldIsRecognised(t *testing.T) {
-	all := func(rules *observe.LevelStatus) []*observe.LevelStatus {
-		return slices.Repeat([]*observe.LevelStatus{rules}, 4)
+	all := func(featureLevel *observe.LevelStatus) []*observe.LevelStatus {
+		return slices.Repeat([]*observe.LevelStatus{featureLevel}, 4)
 	}
 	for name, c := range map[string]struct {
 		levels             []*observe.LevelStatus
@@ -90,8 +90,8 @@ func TestClientsThatWouldLoseTheirLinksAreFound(t *testing.T) {
 		if release != "" {
 			status.Releases = []observe.ClientRelease{{Release: release, Clients: []uint32{100, 101, 102, 103}}}
 		}
-		rules := atLevel(5, 5)
-		report := reportOf(status, rules, rules, rules, rules)
+		featureLevel := atLevel(5, 5)
+		report := reportOf(status, featureLevel, featureLevel, featureLevel, featureLevel)
 		if got := fmt.Sprint(report.OldClients(cluster)); got != want {
 			t.Errorf("release %q: the old and the unseen are %s, want %s", release, got, want)
 		}
@@ -112,9 +112,9 @@ func TestDoctorSaysWhenToUpgradeAGateway(t *testing.T) {
 		{10, "0.10", true, "after all replicas"},
 	} {
 		status := observe.Status{Releases: []observe.ClientRelease{{Release: c.gateway, Outdated: c.outdated, Clients: []uint32{100}}}}
-		rules := atLevel(c.level, c.level)
+		featureLevel := atLevel(c.level, c.level)
 		x := examination{cluster: cluster}
-		x.outdatedClients(reportOf(status, rules, rules, rules, rules))
+		x.outdatedClients(reportOf(status, featureLevel, featureLevel, featureLevel, featureLevel))
 		if got := fmt.Sprint(x.findings); !strings.Contains(got, c.want) {
 			t.Errorf("release %s at level %d: %s, want %q", c.gateway, c.level, got, c.want)
 		}

@@ -40,8 +40,8 @@ const reservedPortsRelease = "0.12"
 func (s Report) Listeners(cluster *config.Cluster) map[string]Listener {
 	all := map[string]Listener{}
 	for i, r := range cluster.Replicas[:min(cluster.N(), len(s.Replicas))] {
-		rules := s.Replicas[i].FeatureLevel
-		earlier := s.Replicas[i].Up && (rules == nil || rules.Supported < uint32(fsop.LevelClosed))
+		featureLevel := s.Replicas[i].FeatureLevel
+		earlier := s.Replicas[i].Up && (featureLevel == nil || featureLevel.Supported < uint32(fsop.LevelClosed))
 		host, _, _ := net.SplitHostPort(r.NFS)
 		all[cluster.FrontEndName(wire.ClientID(r.ID))] = Listener{exports.OnNetwork(r.NFS, r.Listen), earlier, hostAddresses(host, r.Listen)}
 	}

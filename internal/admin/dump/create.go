@@ -59,9 +59,9 @@ type Create struct {
 	givenOutput string // Output before Run followed its links; this name chooses the compression
 }
 
-// Exported describes a complete archive. It is a good backup only if At.Missing and Lost are 0, and
+// Created describes a complete archive. It is a good backup only if At.Missing and Lost are 0, and
 // there are no Problems.
-type Exported struct {
+type Created struct {
 	At       replica.Stored // the state that was read
 	Signers  Signers        // of At
 	Root     [32]byte       // of the archive: that of At, unless it has a single snapshot
@@ -72,7 +72,7 @@ type Exported struct {
 }
 
 // Run writes the backup.
-func (c Create) Run(ctx context.Context) (_ *Exported, err error) {
+func (c Create) Run(ctx context.Context) (_ *Created, err error) {
 	defer fsservice.CatchLostPage(&err)
 	if err := fsop.CheckSnapshotName(c.Snapshot); c.Snapshot != "" && err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--snapshot %q: %w", c.Snapshot, err))
@@ -128,7 +128,7 @@ func (c Create) clusterFile() (*config.Cluster, []byte, error) {
 }
 
 // archive writes a state, and uses its pages up.
-func (c Create) archive(ctx context.Context, from origin, clusterFile []byte, state *fsstate.FS, pages *spill.Pages) (*Exported, error) {
+func (c Create) archive(ctx context.Context, from origin, clusterFile []byte, state *fsstate.FS, pages *spill.Pages) (*Created, error) {
 	at := from.stored
 	signers, err := from.signers(at.CheckpointRef, from.certificate)
 	if err != nil {
@@ -145,7 +145,7 @@ func (c Create) archive(ctx context.Context, from origin, clusterFile []byte, st
 	}
 	manifest := backup.Manifest{Sequence: uint64(at.Seq), Root: at.Root, Certificate: from.certificate, Chain: from.encodeLinks(), Taken: cmp.Or(from.taken, time.Now()), Lost: lost, Missing: uint64(at.Missing)}
 	if c.Snapshot != "" {
-		// The copy of a snapshot has no settings, so only this file names the gateways for import.
+		// The copy of a snapshot has no settings, so only this file names the gateways for a restore.
 		if clusterFile, err = withSettings(from.file, state).Encode(); err != nil {
 			return nil, err
 		}
@@ -168,7 +168,7 @@ func (c Create) archive(ctx context.Context, from origin, clusterFile []byte, st
 	if err != nil {
 		return nil, err
 	}
-	done := &Exported{At: at, Signers: signers, Root: manifest.Root, Bytes: size, Lost: lost, Problems: problems}
+	done := &Created{At: at, Signers: signers, Root: manifest.Root, Bytes: size, Lost: lost, Problems: problems}
 	_, done.Files = s.Usage()
 	return done, nil
 }

@@ -13,7 +13,7 @@ import (
 	"bfsd/internal/base/exit"
 )
 
-// Two concurrent exports to the same name never pass off half an archive as a whole one.
+// Two concurrent backups to the same name never pass off half an archive as a whole one.
 func TestABackupIsNotAnothersHalf(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "monday.tar")
 	_, err := WriteFile(t.Context(), archive, func(io.Writer) error {

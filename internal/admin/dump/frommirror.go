@@ -113,7 +113,7 @@ func (c Restore) readMirror(ctx context.Context, in Source, progress Progress) (
 }
 
 // fromMirror writes the archive of a mirror's state.
-func (c Create) fromMirror(ctx context.Context) (*Exported, error) {
+func (c Create) fromMirror(ctx context.Context) (*Created, error) {
 	source := Restore{Archive: c.Mirror, Trust: c.Trust, Check: c.Output == "-", Dir: filepath.Dir(c.Output), Tell: c.Tell}
 	in, err := source.openMirror()
 	if err != nil {

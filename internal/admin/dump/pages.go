@@ -5,7 +5,7 @@ import (
 	"bfsd/replica"
 )
 
-// Export, import and fsck hold this much of a state in memory. They read most pages once and in
+// Create, Restore and fsck hold this much of a state in memory. They read most pages once and in
 // order, so more would not help.
 const pagesAtHand = 16 << 20
 

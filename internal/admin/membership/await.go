@@ -65,7 +65,7 @@ func (r *run) askBoth(now *config.Cluster, next group) (doctor.Report, []doctor.
 }
 
 // askPlanned also tries the newcomers' peer ports. Their own connections pass a firewall that would
-// keep the gateways out after the order.
+// keep the gateways out after the signed change.
 func (r *run) askPlanned(next group) []doctor.Replica {
 	answers := r.ask(next.in(r.now())).Replicas
 	for _, id := range next.newcomers() {

@@ -8,7 +8,7 @@ import (
 	"bfsd/replica/epoch"
 )
 
-// After the order, users may have to wait for all that the newcomers lack. So these catch up in
+// Once the change is submitted, users may have to wait for all that the newcomers lack. So these catch up in
 // rounds, each of which fetches what was written during the one before. Users may write as fast as
 // newcomers fetch, so the command throttles them if the rounds do not get shorter.
 

@@ -253,7 +253,7 @@ func (c Change) newcomer(i int, model epoch.Replica, port int, others group) epo
 	}
 }
 
-// brought reports whether an order has brought the very newcomers that the change names.
+// brought reports whether a signed change has brought the very newcomers that the change names.
 func (c Change) brought(o *epoch.Change) bool {
 	ids := group(o.Replicas).newcomers()
 	if len(ids) == 0 || c.Kind == Move || c.Kind == Replace && ids[0] != int(c.ID) {

@@ -108,8 +108,8 @@ func (s *survey) unreached(blame func(gateway uint32) []int) (faults []string) {
 	return faults
 }
 
-// gatewaysAtRisk names, before the order, the gateways that lack a link already, and whose other
-// links to replicas that stay are no quorum. Gateways dial a newcomer only after the order.
+// gatewaysAtRisk names, before the change is submitted, the gateways that lack a link already, and whose other
+// links to replicas that stay are no quorum. Gateways dial a newcomer only after that.
 func (s *survey) gatewaysAtRisk() []string {
 	quorum := s.next.in(s.now).Quorum()
 	return s.unreached(func(gateway uint32) (missing []int) {

@@ -87,7 +87,7 @@ func healthy() *survey {
 	return s
 }
 
-func TestWhatForbidsAnOrder(t *testing.T) {
+func TestWhatForbidsAChange(t *testing.T) {
 	report := func(replicas int, g observe.Gateway) func(*survey) {
 		return func(s *survey) {
 			for i := range replicas {

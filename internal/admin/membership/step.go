@@ -17,7 +17,7 @@ var errPrepared = errors.New("the change is prepared")
 func (r *run) step() error {
 	defer r.unthrottle()
 	next := r.Steps[r.Done]
-	change, err := r.order(next)
+	change, err := r.submit(next)
 	if err != nil {
 		return err
 	}
@@ -39,8 +39,8 @@ func (r *run) step() error {
 	return r.save(r.dir)
 }
 
-// order returns the last order, once that is for the step's epoch or a later one.
-func (r *run) order(next group) (*epoch.Change, error) {
+// submit returns the last signed change, once that is for the step's epoch or a later one.
+func (r *run) submit(next group) (*epoch.Change, error) {
 	for {
 		ledger, err := r.operator.Ledger()
 		if err != nil {
@@ -49,14 +49,14 @@ func (r *run) order(next group) (*epoch.Change, error) {
 		if last := ledger.Ending(r.target() - 1); last != nil {
 			return &last.Change, nil
 		}
-		if err := r.tryOrder(ledger, next); err != nil && !errors.Is(err, epoch.ErrOutdated) {
+		if err := r.trySubmit(ledger, next); err != nil && !errors.Is(err, epoch.ErrOutdated) {
 			return nil, err
 		}
 	}
 }
 
-// tryOrder fails with epoch.ErrOutdated if it must begin again, as after a late offer.
-func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
+// trySubmit fails with epoch.ErrOutdated if it must begin again, as after a late offer.
+func (r *run) trySubmit(ledger *epoch.Ledger, next group) error {
 	plan, err := r.propose(ledger, next)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	}
 	if fresh, err := r.draft(ledger, next); err != nil {
 		return err
-	} else if fresh.Digest() != plan.Digest() { // the order must not name an operator who was removed meanwhile
+	} else if fresh.Digest() != plan.Digest() { // the change must not name an operator who was removed meanwhile
 		return epoch.ErrOutdated
 	}
 	change, err := ledger.Next()
@@ -94,7 +94,7 @@ func (r *run) tryOrder(ledger *epoch.Ledger, next group) error {
 	if err := r.closeExports(next); err != nil {
 		return err
 	}
-	return r.operator.Order(change)
+	return r.operator.SubmitChange(change)
 }
 
 // draft returns the plan for a step.
@@ -138,7 +138,7 @@ func (r *run) propose(ledger *epoch.Ledger, next group) (*epoch.Change, error) {
 	return plan, nil
 }
 
-// awaitOffers waits until all is ready for the order, and the newcomers have a checkpoint.
+// awaitOffers waits until all is ready for the signed change, and the newcomers have a checkpoint.
 func (r *run) awaitOffers(plan *epoch.Change, checkpoint uint64) (ledger *epoch.Ledger, err error) {
 	now, next := r.now(), group(plan.Replicas)
 	err = r.await(func() (l lacks, err error) {

@@ -32,7 +32,7 @@ func unfit(answers []doctor.Replica, id int, in *config.Cluster) string {
 	return ""
 }
 
-// faults says what, apart from the newcomers, forbids the order.
+// faults says what, apart from the newcomers, forbids the change.
 func (s *survey) faults() []string {
 	faults := s.otherBeginnings()
 	if len(faults) > 0 {
@@ -82,7 +82,7 @@ func (s *survey) noOffer(id int) string {
 	return fmt.Sprintf("replica %d has not agreed to the plan yet", id)
 }
 
-// lacksKey reports whether the order would name a key that a member does not have. The offers must
+// lacksKey reports whether the change would name a key that a member does not have. The offers must
 // be older than the status.
 func (s *survey) lacksKey(id int, e *observe.EpochStatus) bool {
 	return s.offers[id] != nil && e != nil && !slices.Contains(e.Keys, s.offers[id].String())

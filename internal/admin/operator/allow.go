@@ -61,7 +61,7 @@ func (o *Operator) Allow(a Allowance) (given []config.Export, version uint64, er
 		next = exports.Allow(next, e)
 		wanted = append(wanted, e)
 	}
-	version, err = o.order("the new policy", &fsop.PolicyCommand{Replaces: policy.Version, Exports: next})
+	version, err = o.sendPolicy("the new policy", &fsop.PolicyCommand{Replaces: policy.Version, Exports: next})
 	return exports.Policy(o.Cluster, &fsop.Policy{Exports: wanted}).Exports, version, err
 }
 

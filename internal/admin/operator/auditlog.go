@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/cluster/exports"
 )
 
-// SetAuditLog changes the settings of the history. If somebody else changes them meanwhile, it
+// SetAuditLog changes the settings of the audit log. If somebody else changes them meanwhile, it
 // begins again.
 func (o *Operator) SetAuditLog(change func(*fsop.AuditLogSettings)) error {
 	for {

@@ -10,7 +10,7 @@ import (
 	"bfsd/replica/config"
 )
 
-// A size that cluster.toml cannot have is refused before anything is ordered. Any other is in force afterwards, and in cluster.toml.
+// A size that cluster.toml cannot have is refused before any command is sent. Any other is in force afterwards, and in cluster.toml.
 func TestResizeChecksTheSizeFirst(t *testing.T) {
 	tier.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {

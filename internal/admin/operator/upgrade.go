@@ -193,6 +193,6 @@ func hostNames(policy []fsop.Export, hosts []netip.Addr) (names []string) {
 
 // Upgrade signs a decision that is Needed, and returns the new policy with its version.
 func (o *Operator) Upgrade(u *Upgrade) (*config.ExportPolicy, error) {
-	version, err := o.order("the new policy", &u.command)
+	version, err := o.sendPolicy("the new policy", &u.command)
 	return exports.Policy(o.Cluster, &fsop.Policy{Version: version, Exports: u.command.Exports}), err
 }

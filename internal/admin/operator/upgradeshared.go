@@ -11,7 +11,7 @@ import (
 
 // PlanSharedUpgrade is PlanUpgrade for bfsd up, whose gateways serve at the address own, and keep
 // the networks of its flags. Without a flag their root is squashed, except on hosts where root has
-// lately changed files, and may have more to write. All that is one order, so no call falls between two.
+// lately changed files, and may have more to write. All that is one command, so no call falls between two.
 func (o *Operator) PlanSharedUpgrade(report doctor.Report, own netip.Addr, networks []string, squash string) (*Upgrade, error) {
 	gateways, err := o.Gateways()
 	if err != nil {

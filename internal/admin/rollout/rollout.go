@@ -57,7 +57,7 @@ type deployment struct {
 	text     []byte // of cluster.toml, read once
 	file     *config.Cluster
 	modified time.Time // of cluster.toml
-	genesis  uint64    // the size of the imported files; 0 if dir lacks them
+	genesis  uint64    // the size of the restored files; 0 if dir lacks them
 	rescuing bool
 	notes    notes
 	programs []*program

@@ -10,8 +10,8 @@ const (
 	Failure  = 1 // the command failed; the message says why
 	Usage    = 2 // the command line is wrong
 	PortBusy = 3 // another program uses an address to listen on
-	NoQuorum = 4 // status, export and orders: fewer than 2f+1 replicas answer, so the file system is down
-	Damaged  = 5 // import: the backup is damaged, or its signatures are invalid
+	NoQuorum = 4 // status, backup create and signed commands: fewer than 2f+1 replicas answer, so the file system is down
+	Damaged  = 5 // backup restore: the backup is damaged, or its signatures are invalid
 	Unwell   = 6 // doctor: a check failed
 )
 

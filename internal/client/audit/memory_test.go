@@ -13,7 +13,7 @@ import (
 	"bfsd/internal/test/tier"
 )
 
-// indexedDisk has one state. Without an index only pages could leave memory, and the history's
+// indexedDisk has one state. Without an index only pages could leave memory, and the audit log's
 // chunks are smaller than those.
 type indexedDisk struct{ pairs, records diskTable }
 
@@ -68,7 +68,7 @@ func (s *site) restartCold() {
 	cache.Resize(plenty)
 }
 
-func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
+func TestAFullAuditLogWaitsForNoDisk(t *testing.T) {
 	tier.Slow(t)
 	s := newSite(t, true)
 	s.must(s.setting(true, 256<<10, 30))
@@ -78,7 +78,7 @@ func TestAFullHistoryWaitsForNoDisk(t *testing.T) {
 	}
 	s.flood(600)
 	if head := s.head(); head.Used != head.Size {
-		t.Fatalf("the history is not full: %+v", head)
+		t.Fatalf("the audit log is not full: %+v", head)
 	}
 	s.restartCold()
 	s.flood(1) // reads the directory

@@ -116,7 +116,7 @@ func fits(printed, truth string) bool {
 }
 
 // Users go on during the search, which begins at some moment. With gaps, recording is off at times.
-func TestTheHistoryIsThatOfANaiveModel(t *testing.T) {
+func TestTheAuditLogIsThatOfANaiveModel(t *testing.T) {
 	tier.Slow(t)
 	for i := range uint64(tier.Pick(30, 300)) {
 		seed := tier.Seed(t, 1) + i

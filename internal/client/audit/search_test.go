@@ -59,7 +59,7 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 	s := newSite(t, true)
 	s.do("make /f")
 	dir, f, secret := s.at("/"), s.at("/f"), []byte("secret")
-	order := func(o any) []byte { return fsop.AppendValue(nil, o) }
+	cmd := func(o any) []byte { return fsop.AppendValue(nil, o) }
 	members := s.fs.Settings().Members
 	covered := []fsop.Kind{
 		fsop.KindLock, fsop.KindLockCancel, fsop.KindUnlock, fsop.KindShare, fsop.KindUnshare, fsop.KindLockRelease, fsop.KindLockAnswer,
@@ -92,17 +92,17 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		{s.args("rm /h"), "removed /h"},
 		{s.snapshot("s"), "boss snapshot create s"},
 		{s.setting(true, 1<<20, 7), "boss log-policy --on --size 1048576 --days 7"},
-		{&fsop.CommandSnapshots{Command: order(&fsop.SnapshotCommand{Replaces: 1, Keep: "s"}), Signature: signature}, "boss snapshot keep s"},
-		{&fsop.SetQuota{Command: order(&fsop.QuotaCommand{Users: []fsop.UserQuota{{UID: 5, MaxFiles: 1}}}), Signature: signature}, "boss quota set --user 5 --max-bytes default --max-files 1"},
-		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --dir / --max-bytes default --max-files 9"},
-		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9, EachFiles: 7}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files 7"},
-		{&fsop.SetDirQuota{Command: order(&fsop.DirQuotaCommand{Replaces: 3, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files none"},
-		{&fsop.SetHeld{Command: order(&fsop.HeldCommand{Replaces: 4}), Signature: signature}, "boss quota snapshots --off"},
-		{&fsop.RenewHandles{Command: order(&fsop.RenewalCommand{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
-		{&fsop.SetKey{Command: order(&fsop.KeyCommand{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
-		{&fsop.SetSettings{Command: order(&fsop.SettingsCommand{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
+		{&fsop.CommandSnapshots{Command: cmd(&fsop.SnapshotCommand{Replaces: 1, Keep: "s"}), Signature: signature}, "boss snapshot keep s"},
+		{&fsop.SetQuota{Command: cmd(&fsop.QuotaCommand{Users: []fsop.UserQuota{{UID: 5, MaxFiles: 1}}}), Signature: signature}, "boss quota set --user 5 --max-bytes default --max-files 1"},
+		{&fsop.SetDirQuota{Command: cmd(&fsop.DirQuotaCommand{Replaces: 1, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --dir / --max-bytes default --max-files 9"},
+		{&fsop.SetDirQuota{Command: cmd(&fsop.DirQuotaCommand{Replaces: 2, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9, EachFiles: 7}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files 7"},
+		{&fsop.SetDirQuota{Command: cmd(&fsop.DirQuotaCommand{Replaces: 3, Dirs: []fsop.DirQuota{{Path: "/", MaxFiles: 9}}}), Signature: signature}, "boss quota set --each / --max-bytes none --max-files none"},
+		{&fsop.SetHeld{Command: cmd(&fsop.HeldCommand{Replaces: 4}), Signature: signature}, "boss quota snapshots --off"},
+		{&fsop.RenewHandles{Command: cmd(&fsop.RenewalCommand{Key: make([]byte, len(fsop.Seed{}))}), Signature: signature}, "boss handles renew"},
+		{&fsop.SetKey{Command: cmd(&fsop.KeyCommand{Member: desk, Number: 1, Key: secret}), Signature: signature}, "boss key replace desk"},
+		{&fsop.SetSettings{Command: cmd(&fsop.SettingsCommand{Replaces: 1, Remove: []fsop.FrontEnd{desk}}), Signature: signature}, "boss gateway remove desk"},
 		{&fsop.VoteSettings{Configuration: fsop.Configuration{MaxInodes: 1 << 40, Members: members[2:]}}, " the replicas have taken over an edited cluster.toml"},
-		{&fsop.SetPolicy{Command: order(&fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/"}}}), Signature: signature}, "boss export-policy set: version 1"},
+		{&fsop.SetPolicy{Command: cmd(&fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/"}}}), Signature: signature}, "boss export-policy set: version 1"},
 	} {
 		s.now += fsop.Hour
 		s.must(c.args)
@@ -141,7 +141,7 @@ func TestTheUserIsTheOneBeforeSquashing(t *testing.T) {
 	s.shows("/", "desk 1001 made /f")
 }
 
-func TestAGatewayCannotReadTheHistory(t *testing.T) {
+func TestAGatewayCannotReadTheAuditLog(t *testing.T) {
 	s := newSite(t, true)
 	early := &site{T: t, fs: newFS(true)} // nobody knows the operators yet
 	for _, a := range []fsop.Args{&fsop.GetAuditLog{}, &fsop.ReadAuditLog{}, &fsop.ListMany{}, &fsop.ListLocks{}} {

@@ -24,26 +24,26 @@ type Backend struct {
 
 // Cached makes the backend of a front end with the client's number.
 func Cached(c *client.Client, via fsop.FrontEnd) *Backend {
-	f := Uncached(c)
-	f.cache = cache.New(c.Leases(), via, f.call)
-	return f
+	be := Uncached(c)
+	be.cache = cache.New(c.Leases(), via, be.call)
+	return be
 }
 
 // Uncached makes a backend for a program that reads nothing twice. It takes no read leases, so no
 // other client ever waits for it. It has no Stats.
 func Uncached(c *client.Client) *Backend {
-	f := &Backend{client: c}
-	f.throttle.read = f.readThrottle
-	return f
+	be := &Backend{client: c}
+	be.throttle.read = be.readThrottle
+	return be
 }
 
 // Stats returns the counts of the cache.
-func (f *Backend) Stats() cache.Stats { return f.cache.Stats() }
+func (be *Backend) Stats() cache.Stats { return be.cache.Stats() }
 
 // Invoke implements nfs.Backend.
-func (f *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
+func (be *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error) {
 	for {
-		r, err := f.step(ctx, op)
+		r, err := be.step(ctx, op)
 		// A machine that has returned to a snapshot with its clock uses low numbers at first. The state
 		// recognizes a call with a transaction id, so another copy is as safe as the NFS client's own.
 		if errors.Is(err, client.ErrOvertaken) && op.XID != 0 {
@@ -60,53 +60,53 @@ func (f *Backend) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.A
 }
 
 // Barrier implements nfs.BarrierBackend.
-func (f *Backend) Barrier(ctx context.Context) error { return f.client.Barrier(ctx) }
+func (be *Backend) Barrier(ctx context.Context) error { return be.client.Barrier(ctx) }
 
 // Guess implements fsop.Guesser.
-func (f *Backend) Guess(op *fsop.Op) fsop.Result {
-	if f.cache == nil {
+func (be *Backend) Guess(op *fsop.Op) fsop.Result {
+	if be.cache == nil {
 		return nil
 	}
-	return f.cache.Guess(op)
+	return be.cache.Guess(op)
 }
 
-func (f *Backend) step(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
-	if f.cache != nil && op.Args.Kind().ReadOnly() {
-		return f.cache.Read(ctx, op)
+func (be *Backend) step(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
+	if be.cache != nil && op.Args.Kind().ReadOnly() {
+		return be.cache.Read(ctx, op)
 	}
 	defer cache.Replied(ctx)
 	if !op.Args.Kind().ReadOnly() {
-		if err := f.Barrier(ctx); err != nil {
+		if err := be.Barrier(ctx); err != nil {
 			return cache.Reply{}, err
 		}
 	}
 	ino, bytes := written(op)
-	if err := f.throttle.wait(ctx, ino, bytes); err != nil {
+	if err := be.throttle.wait(ctx, ino, bytes); err != nil {
 		return cache.Reply{}, err
 	}
 	if placed(op) {
-		return f.writeInOrder(ctx, op)
+		return be.writeInOrder(ctx, op)
 	}
-	return f.change(ctx, op)
+	return be.change(ctx, op)
 }
 
-func (f *Backend) change(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
-	if f.cache == nil {
-		return f.call(ctx, op, false)
+func (be *Backend) change(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
+	if be.cache == nil {
+		return be.call(ctx, op, false)
 	}
-	return f.cache.Change(ctx, op)
+	return be.cache.Change(ctx, op)
 }
 
 // encodings has buffers for encoded operations.
 var encodings = sync.Pool{New: func() any { return new([]byte) }}
 
 // call implements cache.Call.
-func (f *Backend) call(ctx context.Context, op *fsop.Op, unordered bool) (r cache.Reply, err error) {
+func (be *Backend) call(ctx context.Context, op *fsop.Op, unordered bool) (r cache.Reply, err error) {
 	b := encodings.Get().(*[]byte)
 	defer encodings.Put(b)
 	o := encode((*b)[:0], op)
 	*b, o.Unordered = o.Op, unordered
-	r.Outcome, err = f.client.Call(ctx, o)
+	r.Outcome, err = be.client.Call(ctx, o)
 	if err == nil && fsop.Bundled(op) == nil {
 		r.Decoded, r.Answer = decodeResult(op.Args.Kind(), r.Result)
 	}

@@ -17,17 +17,17 @@ func (a asker) Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answ
 	return a.Ask(ctx, op, false)
 }
 
-// BenchmarkFollower makes small files like cp does, and looks at them again, through a gateway that follows the group and
+// BenchmarkBackend makes small files like cp does, and looks at them again, through a gateway that caches and
 // through one that does not. It reports how many operations were sent to the replicas.
-func BenchmarkFollower(b *testing.B) {
+func BenchmarkBackend(b *testing.B) {
 	o := backends
 	o.Even = true
 	for _, caches := range []bool{true, false} {
 		b.Run(fmt.Sprintf("follows=%v", caches), func(b *testing.B) {
-			f := follower(world.New(b, o), "a")
+			f := cachingBackend(world.New(b, o), "a")
 			ctx := b.Context()
 			root := call[*fsop.LookupResult](ctx, b, f, &fsop.Resolve{Path: "/"}).Object
-			follows(ctx, b, f, root)
+			awaitCaching(ctx, b, f, root)
 			var through invoker = f
 			if !caches {
 				through = asker{f}

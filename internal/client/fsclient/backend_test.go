@@ -18,7 +18,7 @@ import (
 	"bfsd/replica/lease"
 )
 
-// backends is a world whose gateways the test makes with follower, so that it can count their calls.
+// backends is a world whose gateways the test makes with cachingBackend, so that it can count their calls.
 var backends = world.Options{Empty: true, Gateways: []string{}, Clients: []string{"a", "b"}}
 
 // undisturbed runs a test that counts the answers from a cache. Over a narrow link little is read
@@ -31,12 +31,12 @@ func undisturbed(t *testing.T, test func(*testing.T, *world.World)) {
 	})
 }
 
-// follower starts a gateway's backend.
-func follower(w *world.World, name string) *fsclient.Backend {
+// cachingBackend starts a gateway's backend.
+func cachingBackend(w *world.World, name string) *fsclient.Backend {
 	return fsclient.Cached(w.Client(name), fsop.FrontEnd(w.Identity(name).Principal.ID))
 }
 
-// invoker is a Follower or an asker.
+// invoker is a Backend or an asker.
 type invoker interface {
 	Invoke(ctx context.Context, op *fsop.Op) (fsop.Result, *fsop.Answer, error)
 }
@@ -50,26 +50,26 @@ func call[R fsop.Result](ctx context.Context, t testing.TB, f invoker, args fsop
 	return r.(R)
 }
 
-// follows waits until a gateway answers from its copy.
-func follows(ctx context.Context, t testing.TB, f *fsclient.Backend, dir fsop.Handle) {
+// awaitCaching waits until a gateway answers from its cache.
+func awaitCaching(ctx context.Context, t testing.TB, f *fsclient.Backend, dir fsop.Handle) {
 	t.Helper()
 	for before := f.Stats().Answered; f.Stats().Answered == before; {
 		call[*fsop.GetAttrResult](ctx, t, f, &fsop.GetAttr{Object: dir})
 	}
 }
 
-func TestAGatewayAnswersFromItsCopy(t *testing.T) {
+func TestAGatewayAnswersFromItsCache(t *testing.T) {
 	tier.Slow(t)
 	undisturbed(t, func(t *testing.T, w *world.World) {
-		f := follower(w, "a")
+		f := cachingBackend(w, "a")
 		ctx := w.Context()
 		root := call[*fsop.LookupResult](ctx, t, f, &fsop.Resolve{Path: "/"}).Object
-		follows(ctx, t, f, root)
+		awaitCaching(ctx, t, f, root)
 		dir := call[*fsop.CreateResult](ctx, t, f, &fsop.Mkdir{Dir: root, Name: "dir"}).Object
 		for i := range 20 {
 			call[*fsop.CreateResult](ctx, t, f, &fsop.Create{Dir: dir, Name: fmt.Sprint(i)})
 		}
-		follows(ctx, t, f, root)
+		awaitCaching(ctx, t, f, root)
 		before, asked := f.Stats(), f.Sent()
 		if list := call[*fsop.ReadDirResult](ctx, t, f, &fsop.ReadDir{Dir: dir, Plus: true}); len(list.Entries) != 22 {
 			t.Errorf("the listing has %d entries, want 22", len(list.Entries))
@@ -84,7 +84,7 @@ func TestAGatewayAnswersFromItsCopy(t *testing.T) {
 			t.Errorf("the file has %q", data)
 		}
 		if answered := f.Stats().Answered - before.Answered; answered != 43 {
-			t.Errorf("%d of 43 calls were answered from the copy, and %d sent to the replicas", answered, f.Sent()-asked)
+			t.Errorf("%d of 43 calls were answered from the cache, and %d sent to the replicas", answered, f.Sent()-asked)
 		}
 	})
 }
@@ -94,10 +94,10 @@ func TestAGatewayAnswersFromItsCopy(t *testing.T) {
 func TestHousekeepingAsksForNoLeases(t *testing.T) {
 	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
-		idle := follower(w, "a")
+		idle := cachingBackend(w, "a")
 		ctx := w.Context()
 		call[*fsop.LookupResult](ctx, t, idle, &fsop.Resolve{Path: "/"})
-		for began := time.Now(); time.Since(began) < lease.Term; { // a follower asks several times in a term
+		for began := time.Now(); time.Since(began) < lease.Term; { // a caching gateway asks several times in a term
 			for _, op := range []*fsop.Op{
 				{Args: new(fsop.GetAttr), Arrival: new(fsop.Arrival)}, // as in nfs/arrivals.go
 				{Args: &fsop.LockGrants{Front: "idle"}},
@@ -119,10 +119,10 @@ func TestHousekeepingAsksForNoLeases(t *testing.T) {
 func TestAGatewayForgetsRemovedFiles(t *testing.T) {
 	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
-		f := follower(w, "a")
+		f := cachingBackend(w, "a")
 		ctx := w.Context()
 		root := call[*fsop.LookupResult](ctx, t, f, &fsop.Resolve{Path: "/"}).Object
-		follows(ctx, t, f, root)
+		awaitCaching(ctx, t, f, root)
 		before := f.Known()
 		for range 50 {
 			file := call[*fsop.CreateResult](ctx, t, f, &fsop.Create{Dir: root, Name: "file"}).Object
@@ -144,7 +144,7 @@ const readPause = 500 * time.Microsecond
 func TestNoGatewayIsBehindTheOther(t *testing.T) {
 	tier.Slow(t)
 	world.Run(t, backends, func(t *testing.T, w *world.World) {
-		both := []*fsclient.Backend{follower(w, "a"), follower(w, "b")}
+		both := []*fsclient.Backend{cachingBackend(w, "a"), cachingBackend(w, "b")}
 		ctx, cancel := context.WithCancel(w.Context())
 		defer cancel()
 		least := time.Now().Add(tier.Stretch(time.Second, 30*time.Second))
@@ -207,7 +207,7 @@ func TestNoGatewayIsBehindTheOther(t *testing.T) {
 			s := f.Stats()
 			t.Logf("gateway %d: %+v, %d sent", i, s, f.Sent())
 			if s.Answered == 0 || s.Recalls == 0 {
-				t.Errorf("gateway %d answered %d calls from its copy and was interrupted %d times", i, s.Answered, s.Recalls)
+				t.Errorf("gateway %d answered %d calls from its cache and was interrupted %d times", i, s.Answered, s.Recalls)
 			}
 		}
 	})
@@ -221,7 +221,7 @@ func TestAnUnknownResultIsAnError(t *testing.T) {
 }
 
 // An operator who cannot trust the clocks sets following = false, on the replicas or on one gateway.
-func TestWithoutFollowingNoReadComesFromACache(t *testing.T) {
+func TestWithoutLeasesNoReadComesFromACache(t *testing.T) {
 	tier.Slow(t)
 	for name, c := range map[string]struct{ replicas, gateway bool }{
 		"on":                  {true, true},
@@ -235,7 +235,7 @@ func TestWithoutFollowingNoReadComesFromACache(t *testing.T) {
 				file := *w.Cluster // the replicas keep theirs
 				file.Optimisations.Following = c.gateway
 				w.Cluster = &file
-				f, ctx := follower(w, "a"), w.Context()
+				f, ctx := cachingBackend(w, "a"), w.Context()
 				root := call[*fsop.LookupResult](ctx, t, f, &fsop.Resolve{Path: "/"}).Object
 				for range 100 {
 					call[*fsop.GetAttrResult](ctx, t, f, &fsop.GetAttr{Object: root})

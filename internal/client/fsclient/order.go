@@ -57,13 +57,13 @@ func placed(op *fsop.Op) bool {
 }
 
 // writeInOrder runs the first call of an operation that placed accepts.
-func (f *Backend) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
+func (be *Backend) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, error) {
 	order, small := op.Arrival.Order, fsop.MayBundle(op.Args.(*fsop.Write))
 	queue := order.Queue
 	order.Queue = nil
 	if !small {
-		f.largeWrites.Add(1)
-		defer f.largeWrites.Add(-1)
+		be.largeWrites.Add(1)
+		defer be.largeWrites.Add(-1)
 	}
 	before, _ := order.Behind.(*flight)
 	if before != nil && small {
@@ -75,15 +75,15 @@ func (f *Backend) writeInOrder(ctx context.Context, op *fsop.Op) (cache.Reply, e
 	own := new(flight)
 	// A bundle is a large request, and would queue behind those of any file on each link of its way.
 	// Single small requests go to the primary, which carries no large ones.
-	if before == nil || order.Unfinished <= gatherAbove || f.largeWrites.Load() > 0 {
+	if before == nil || order.Unfinished <= gatherAbove || be.largeWrites.Load() > 0 {
 		queue.Placed(own)
-		return f.depart(ctx, op, own, before)
+		return be.depart(ctx, op, own, before)
 	}
-	return f.gather(ctx, op, own, before, queue)
+	return be.gather(ctx, op, own, before, queue)
 }
 
 // gather runs a small write together with those that join it.
-func (f *Backend) gather(ctx context.Context, op *fsop.Op, own, before *flight, queue fsop.Queue) (cache.Reply, error) {
+func (be *Backend) gather(ctx context.Context, op *fsop.Op, own, before *flight, queue fsop.Queue) (cache.Reply, error) {
 	ctx, abort := context.WithCancel(ctx)
 	defer abort()
 	gathering, ripe := context.WithTimeout(ctx, gatherMost)
@@ -96,15 +96,15 @@ func (f *Backend) gather(ctx context.Context, op *fsop.Op, own, before *flight, 
 	_ = before.link.Await(ctx, chain.Begun)       // until then, gathering costs no time
 	own.close()
 	if len(b.ops) == 1 {
-		return f.depart(ctx, op, own, before)
+		return be.depart(ctx, op, own, before)
 	}
-	b.reply, b.err = f.depart(ctx, fsop.Bundle(b.ops), own, before)
+	b.reply, b.err = be.depart(ctx, fsop.Bundle(b.ops), own, before)
 	close(b.done)
 	return b.result(0)
 }
 
 // depart makes the call of a flight, behind another one, which may be nil.
-func (f *Backend) depart(ctx context.Context, op *fsop.Op, own, before *flight) (cache.Reply, error) {
+func (be *Backend) depart(ctx context.Context, op *fsop.Op, own, before *flight) (cache.Reply, error) {
 	order := op.Arrival.Order
 	if before != nil {
 		if err := before.link.Await(ctx, chain.Begun); err != nil {
@@ -115,7 +115,7 @@ func (f *Backend) depart(ctx context.Context, op *fsop.Op, own, before *flight) 
 	}
 	order.Link = &own.link
 	defer func() { order.Link, order.Before = nil, nil }() // another call for this write is in no chain
-	return f.change(ctx, op)
+	return be.change(ctx, op)
 }
 
 // join adds a write, and returns its bundle and its index there; nil if the flight takes no more.

@@ -56,7 +56,7 @@ func inAGuest(t *testing.T, test func(*guest)) {
 		g.root = call[*fsop.LookupResult](w.Context(), t, g, &fsop.Resolve{Path: "/"}).Object
 		g.file = call[*fsop.CreateResult](w.Context(), t, g.other, &fsop.Create{Dir: g.root, Name: "file"}).Object
 		g.otherWrites("old")
-		follows(w.Context(), t, g.Backend, g.file)
+		awaitCaching(w.Context(), t, g.Backend, g.file)
 		g.read(w.Context())
 		test(g)
 	})
@@ -156,7 +156,7 @@ func TestARecallDoesNotStallAGuest(t *testing.T) {
 		ctx := g.w.Context()
 		for round := range 16 {
 			shared := call[*fsop.CreateResult](ctx, g.t, g.other, &fsop.Mkdir{Dir: g.root, Name: string(rune('a' + round))}).Object
-			follows(ctx, g.t, g.Backend, shared)
+			awaitCaching(ctx, g.t, g.Backend, shared)
 			var writer sync.WaitGroup
 			writer.Go(func() {
 				time.Sleep(time.Duration(round) * roundTrip / 16) // simulated

@@ -152,17 +152,17 @@ func (t *throttle) limit() int64 {
 }
 
 // Throttled implements nfs.ThrottledBackend.
-func (f *Backend) Throttled() bool {
-	f.throttle.mu.Lock()
-	defer f.throttle.mu.Unlock()
-	return f.throttle.limit() > 0
+func (be *Backend) Throttled() bool {
+	be.throttle.mu.Lock()
+	defer be.throttle.mu.Unlock()
+	return be.throttle.limit() > 0
 }
 
-func (f *Backend) readThrottle(ctx context.Context) (epoch.Throttle, error) {
-	if f.client.Cluster() == nil { // it follows no epochs
+func (be *Backend) readThrottle(ctx context.Context) (epoch.Throttle, error) {
+	if be.client.Cluster() == nil { // it follows no epochs
 		return epoch.Throttle{}, nil
 	}
-	ledger, err := ReadLedger(ctx, f.client)
+	ledger, err := ReadLedger(ctx, be.client)
 	if err != nil {
 		return epoch.Throttle{}, err
 	}

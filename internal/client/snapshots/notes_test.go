@@ -24,7 +24,7 @@ func TestTheNotesOfARestoreHaveTodaysPaths(t *testing.T) {
 			files = append(files, must[*fsop.CreateResult](f, &fsop.Create{Dir: dir, Name: name}).Object)
 			want = append(want, Note{fsop.RestoreKept, fsop.TypeRegular, "/d/" + name})
 		}
-		f.order(fsop.SnapshotSetCommand{Create: "s"})
+		f.send(fsop.SnapshotSetCommand{Create: "s"})
 		f.command(fsop.SnapshotCommand{Restore: &fsop.RestoreCommand{Snapshot: "s", Path: "/", Undo: "undo"}})
 		for _, file := range files {
 			must[fsop.Result](f, &fsop.Write{Object: file, Data: []byte("saved")})

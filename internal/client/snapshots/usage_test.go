@@ -146,7 +146,7 @@ func TestUsageAddsUpOverManyParts(t *testing.T) {
 	for i := range dirs {
 		f.mkdir(fmt.Sprint("/", i))
 	}
-	f.order(fsop.SnapshotSetCommand{Create: "s"})
+	f.send(fsop.SnapshotSetCommand{Create: "s"})
 	for i := range dirs / 10 {
 		must[fsop.Result](f, &fsop.Rmdir{Dir: f.lookup("/"), Name: fmt.Sprint(10 * i)})
 	}
@@ -188,10 +188,10 @@ func TestUsageNumbersDirectoriesWhoseNamesGoAfterTheScan(t *testing.T) {
 	for _, dir := range []string{"/old", "/a", "/a/b"} {
 		f.mkdir(dir)
 	}
-	f.order(fsop.SnapshotSetCommand{Create: "s"})
+	f.send(fsop.SnapshotSetCommand{Create: "s"})
 	must[fsop.Result](f, &fsop.Rmdir{Dir: f.lookup("/"), Name: "old"})
 	space := f.measure(func() {})
-	f.order(fsop.SnapshotSetCommand{Delete: []string{"s"}})
+	f.send(fsop.SnapshotSetCommand{Delete: []string{"s"}})
 	f.rename("/a/b", "/b")
 	f.rename("/b", "/a")
 	if got := fmt.Sprint(slices.Sorted(maps.Keys(f.byPath(space)))); got != "[/ /…inode-2 /…inode-3 /…inode-3/…inode-4]" {

@@ -127,7 +127,7 @@ const (
 )
 
 // Open returns the authority, and makes one if there is none. operator is whose key lies beside it.
-// The passphrase seals its key, unless it is nil.
+// The passphrase encrypts its key, unless it is nil.
 func (s Store) Open(operator auth.Identity, passphrase []byte) (*Authority, error) {
 	id, err := s.readKey(passphrase)
 	if errors.Is(err, fs.ErrNotExist) && !s.Exists() {

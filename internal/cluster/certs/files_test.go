@@ -60,7 +60,7 @@ func TestUsualFilesWorkOrTheMessageNamesTheCause(t *testing.T) {
 	issuer := testcert.Authority(t)
 	hub := issuer.Issue(t, "hub", time.Hour)
 	marked := func(text string) string { return byteOrderMark + text }
-	sealed := func(kind string, headers map[string]string) func(string) string {
+	encrypted := func(kind string, headers map[string]string) func(string) string {
 		return func(string) string {
 			return string(pem.EncodeToMemory(&pem.Block{Type: kind, Headers: headers, Bytes: make([]byte, 128)}))
 		}
@@ -72,8 +72,8 @@ func TestUsualFilesWorkOrTheMessageNamesTheCause(t *testing.T) {
 		{"the issuer first", CertFile, "", func(string) string { return issuer.PEM() + hub.PEM() }},
 		{"a chain with a byte order mark", CertFile, "", marked},
 		{"a key with a byte order mark", KeyFile, "", marked},
-		{"an encrypted key", KeyFile, "encrypted", sealed("ENCRYPTED PRIVATE KEY", nil)},
-		{"an encrypted key of the older kind", KeyFile, "encrypted", sealed("EC PRIVATE KEY", map[string]string{"Proc-Type": "4,ENCRYPTED"})},
+		{"an encrypted key", KeyFile, "encrypted", encrypted("ENCRYPTED PRIVATE KEY", nil)},
+		{"an encrypted key of the older kind", KeyFile, "encrypted", encrypted("EC PRIVATE KEY", map[string]string{"Proc-Type": "4,ENCRYPTED"})},
 	} {
 		dir := t.TempDir()
 		hub.Write(t, filepath.Join(dir, "tls"))

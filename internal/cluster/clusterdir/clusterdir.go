@@ -54,7 +54,7 @@ func keyFile(dir string, cluster *config.Cluster, p wire.Principal) (path string
 // exists meanwhile. It tells an interrupted attempt, whose keys may be overwritten, from a cluster that has lost its
 // cluster.toml: without those keys its data would be worthless. Its lock keeps two processes from mixing their keys.
 //
-// The passphrase seals all keys unless it is nil.
+// The passphrase encrypts all keys unless it is nil.
 func Write(dir string, cluster *config.Cluster, ids []auth.Identity, passphrase []byte, more func() error) error {
 	return WriteEncrypted(dir, cluster, ids, passphrase, passphrase, more)
 }
@@ -95,11 +95,11 @@ func WriteEncrypted(dir string, cluster *config.Cluster, ids []auth.Identity, pa
 	}
 	for _, id := range ids {
 		key, person := keyFile(dir, cluster, id.Principal)
-		seal := passphrase
+		keyPassphrase := passphrase
 		if person {
-			seal = personal
+			keyPassphrase = personal
 		}
-		if err := writeKey(key, id, seal); err != nil {
+		if err := writeKey(key, id, keyPassphrase); err != nil {
 			return err
 		}
 	}

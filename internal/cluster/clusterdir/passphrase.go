@@ -27,13 +27,13 @@ func WarnOfOpenPassphrase(path string, log *slog.Logger) {
 	}
 }
 
-// Sealed reports whether a file is a key under a passphrase.
-func Sealed(path string) bool { return auth.IsEncrypted(path) }
+// IsEncrypted reports whether a file is a key under a passphrase.
+func IsEncrypted(path string) bool { return auth.IsEncrypted(path) }
 
-// KeepEncrypted returns an error if one of the old key files is sealed. It is for commands that would
+// KeepEncrypted returns an error if one of the old key files is encrypted. It is for commands that would
 // write their successor in clear text; flag is the one that gives it a passphrase.
 func KeepEncrypted(flag string, old ...string) error {
-	i := slices.IndexFunc(old, Sealed)
+	i := slices.IndexFunc(old, IsEncrypted)
 	if i < 0 {
 		return nil
 	}
@@ -71,9 +71,9 @@ func ClientKeyFiles(dir string, c *config.Client, all []config.Client) (paths []
 
 const (
 	// passphraseMax bounds the first line of a file that opens a key, in bytes. It is large, because
-	// releases up to 0.11 sealed keys with a line of any length.
+	// releases up to 0.11 encrypted keys with a line of any length.
 	passphraseMax = 64 << 20
-	// newPassphraseMax bounds a file that seals a key, in bytes.
+	// newPassphraseMax bounds a file that encrypts a key, in bytes.
 	newPassphraseMax = 64 << 10
 )
 
@@ -102,7 +102,7 @@ func ReadPassphrase(path string) ([]byte, error) {
 	return line, nil
 }
 
-// ReadNewPassphrase reads the passphrase that seals a key. It refuses a file with further lines, such
+// ReadNewPassphrase reads the passphrase that encrypts a key. It refuses a file with further lines, such
 // as random bytes, whose first line may be a single letter. Without a path it returns no passphrase.
 func ReadNewPassphrase(path string) ([]byte, error) {
 	if path == "" {
@@ -132,7 +132,7 @@ func ReadNewPassphrase(path string) ([]byte, error) {
 	return line, nil
 }
 
-// ReadKey reads a member's private key. It reads passphraseFile only if the key is sealed.
+// ReadKey reads a member's private key. It reads passphraseFile only if the key is encrypted.
 func ReadKey(path, passphraseFile string) (auth.Identity, error) {
 	return readKey(path, func() ([]byte, error) { return ReadPassphrase(passphraseFile) })
 }

@@ -9,7 +9,7 @@ import (
 	"bfsd/internal/test/kit"
 )
 
-func TestOnlyOneLineSealsButEveryFirstLineOpens(t *testing.T) {
+func TestOnlyOneLineEncryptsButEveryFirstLineOpens(t *testing.T) {
 	long := strings.Repeat("x", 1<<20)
 	for name, tc := range map[string]struct{ file, opens, refusal string }{
 		"no line end":         {"words", "words", ""},
@@ -27,12 +27,12 @@ func TestOnlyOneLineSealsButEveryFirstLineOpens(t *testing.T) {
 		if err != nil || string(opens) != tc.opens {
 			t.Errorf("%s: it opens with %.20q: %v", name, opens, err)
 		}
-		seals, err := ReadNewPassphrase(path)
-		if tc.refusal == "" && string(seals) != tc.opens {
-			t.Errorf("%s: it seals with %q: %v", name, seals, err)
+		encrypts, err := ReadNewPassphrase(path)
+		if tc.refusal == "" && string(encrypts) != tc.opens {
+			t.Errorf("%s: it encrypts with %q: %v", name, encrypts, err)
 		}
 		if tc.refusal != "" && (err == nil || !strings.Contains(err.Error(), tc.refusal)) {
-			t.Errorf("%s: sealing ends with %v, want %q", name, err, tc.refusal)
+			t.Errorf("%s: encrypting ends with %v, want %q", name, err, tc.refusal)
 		}
 	}
 }

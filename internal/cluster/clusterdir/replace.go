@@ -26,7 +26,7 @@ import (
 // is enough.
 //
 // It writes the new key and cluster.toml, and returns the changed cluster. It refuses while the
-// replica runs here or has data here. Only with clearText may a sealed key lose its passphrase.
+// replica runs here or has data here. Only with clearText may an encrypted key lose its passphrase.
 func ReplaceReplica(ctx context.Context, dir string, id uint32, hosts []string, passphrase []byte, clearText bool) (*config.Cluster, error) {
 	path, cluster, err := clusterIn(ctx, dir)
 	if err != nil {
@@ -107,7 +107,7 @@ func vacant(home string, id uint32) error {
 // name. The replicas refuse the old key once a quorum has read the new cluster.toml.
 //
 // It writes the new key and cluster.toml, and returns the changed cluster and client. passphrase
-// seals a gateway's key, and personal any other. Only with clearText may a sealed key lose that.
+// encrypts a gateway's key, and personal any other. Only with clearText may an encrypted key lose that.
 func ReplaceClient(ctx context.Context, dir string, id wire.ClientID, passphrase, personal []byte, clearText bool) (*config.Cluster, *config.Client, error) {
 	path, cluster, err := clusterIn(ctx, dir)
 	if err != nil {

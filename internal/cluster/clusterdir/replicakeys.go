@@ -28,7 +28,7 @@ type ReplicaKeys struct {
 	id         wire.ReplicaID
 	cluster    auth.ClusterID
 	dir        string
-	passphrase []byte // nil unless a key was sealed
+	passphrase []byte // nil unless a key was encrypted
 
 	writing sync.Mutex // held while files change, and guards erased
 	erased  uint64     // the epoch of the last Erase
@@ -87,7 +87,7 @@ func ReadReplicaKeys(cluster *config.Cluster, id wire.ReplicaID, dir, keyFile, p
 	switch err := k.read(given, cluster, passphraseFile); {
 	case err == nil:
 		h.given = given
-	case !errors.Is(err, fs.ErrNotExist) || Sealed(keyFile) || len(h.made) == 0 && h.past == past{}:
+	case !errors.Is(err, fs.ErrNotExist) || IsEncrypted(keyFile) || len(h.made) == 0 && h.past == past{}:
 		return nil, err
 	}
 	k.held.Store(&h)

@@ -61,9 +61,9 @@ func (c *cluster) fillAuditLog(fs *fsstate.FS, dirs int) {
 	}
 }
 
-// startWithFullAuditLog starts a cluster whose history has so many MiB.
+// startWithFullAuditLog starts a cluster whose audit log has so many MiB.
 func startWithFullAuditLog(t testing.TB, auditLogMiB int) *cluster {
-	size := uint64(auditLogMiB) * 64 << 20 // the history gets a 64th
+	size := uint64(auditLogMiB) * 64 << 20 // the audit log gets a 64th
 	return startFilled(t, size, func(c *cluster, fs *fsstate.FS) { c.fillAuditLog(fs, max(100, 5000*auditLogMiB/64)) })
 }
 
@@ -123,19 +123,19 @@ func (c *cluster) searchAuditLog(command string) (lines int) {
 	return lines
 }
 
-// newestRecords returns the last changes of users' files. A full history may drop older ones.
+// newestRecords returns the last changes of users' files. A full audit log may drop older ones.
 func (c *cluster) newestRecords() string {
 	c.T.Helper()
 	const count = 1000
 	records := regexp.MustCompile(`.* /home/user.*\n`).FindAllString(c.bfsd("audit log"), -1)
 	if len(records) < count {
-		c.T.Fatalf("the history has %d records, want at least %d", len(records), count)
+		c.T.Fatalf("the audit log has %d records, want at least %d", len(records), count)
 	}
 	return strings.Join(records[len(records)-count:], "")
 }
 
-// An import drops the records by design, so the backup and the mirror need only be sound.
-func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
+// A restore drops the records by design, so the backup and the mirror need only be sound.
+func TestAFullAuditLogSurvivesBackupMirrorAndTransfer(t *testing.T) {
 	tier.Hours(t)
 	c := startWithFullAuditLog(t, tier.Stretch(1, 4))
 	before := c.newestRecords()
@@ -167,9 +167,9 @@ func TestAFullHistorySurvivesExportMirrorAndTransfer(t *testing.T) {
 	}
 }
 
-// BenchmarkSearchOfAFullHistory searches BFSD_SIZE MiB of records, at most 64. Each search begins
+// BenchmarkSearchOfAFullAuditLog searches BFSD_SIZE MiB of records, at most 64. Each search begins
 // with cold replicas, and runs beside a busy writer.
-func BenchmarkSearchOfAFullHistory(b *testing.B) {
+func BenchmarkSearchOfAFullAuditLog(b *testing.B) {
 	c := startWithFullAuditLog(b, tier.Size(b, 64))
 	for b.Loop() {
 		for _, search := range auditLogSearches {

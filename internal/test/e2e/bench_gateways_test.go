@@ -13,7 +13,7 @@ import (
 )
 
 // BenchmarkTwoGateways has the users of two gateways make, write and look at files at the same time, each in a directory of its own.
-// Each change interrupts the other gateway's use of its copy. BFSD_BINARY measures another build.
+// Each change interrupts the other gateway's use of its cache. BFSD_BINARY measures another build.
 func BenchmarkTwoGateways(b *testing.B) {
 	c := newCluster(harness.Local(b)).init("--gateways", "a,b", "--durability", "memory").start()
 	second := c.Addr(harness.FreePort(b))

@@ -31,7 +31,7 @@ func coveredByLast() []string {
 	return all[slices.Index(all, release05) : len(all)-1]
 }
 
-// inForce is the version of the rules in force at each replica; 0 if the replica does not know versions.
+// inForce is the feature level in force at each replica; 0 if the replica does not know levels.
 func (c *cluster) inForce() (versions [4]uint32) {
 	c.T.Helper()
 	for _, r := range c.Status(c.dir).Replicas {
@@ -80,7 +80,7 @@ func TestANewRuleTakesEffectAfterTheLastReplica(t *testing.T) {
 	}
 	u.keepGuests()
 	newest := uint32(fsop.LevelNewest + 1) // of the other build
-	harness.Await(t, "the new rules to be in force", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
+	harness.Await(t, "the new level to be in force", func() bool { return u.inForce() == [4]uint32{newest, newest, newest, newest} }, func() string { return fmt.Sprint(u.inForce()) })
 	if got := mode("new"); got != "600" {
 		t.Errorf("with all replicas upgraded a new file has mode %s", got)
 	}

@@ -93,7 +93,7 @@ func (m *mirrored) update(dir string) string {
 	return printedRoot.FindString(m.there(0, "mirror --dir "+dir, "root "))
 }
 
-// restores reads and proves all of a mirror, as an import does.
+// restores reads and proves all of a mirror, as a restore does.
 func (m *mirrored) restores(dir string, want ...string) {
 	m.T.Helper()
 	m.there(0, "fsck --trust cluster.toml --mirror "+dir, append(want, ": sound")...)

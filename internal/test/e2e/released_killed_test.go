@@ -101,7 +101,7 @@ func (c *cluster) listDisputed(t *testing.T, client *nfsclient.Client, root nfs3
 	return lines
 }
 
-// Logs hold requests, not their effects. So they must be replayed by the rules of their own level.
+// Logs hold requests, not their effects. So they must be replayed at their own level.
 // UPDATE_GOLDEN=1 records the samples that are missing.
 func TestAKilledClusterOfAReleaseOpensWhole(t *testing.T) {
 	tier.Check(t)

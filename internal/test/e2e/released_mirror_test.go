@@ -55,7 +55,7 @@ func archivedFiles(t *testing.T, archive string) map[string]string {
 
 var receivedByMirror = regexp.MustCompile(`received ([^,]+),`)
 
-// The mirror that a release has made is checked, exported and imported, and a run continues it.
+// The mirror that a release has made is checked, archived and restored, and a run continues it.
 func TestTheMirrorOfAReleaseRestoresAndGoesOn(t *testing.T) {
 	tier.Check(t)
 	takeTurn(t)

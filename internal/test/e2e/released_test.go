@@ -247,8 +247,8 @@ func (r release) compareMembers(t *testing.T, c *changing) {
 	c.types("key show", publicKeyInText.FindAllString(r.file(t, "keys.txt"), -1)...)
 }
 
-// compareHistory looks for each change that the release has shown, in the same order.
-func (r release) compareHistory(t *testing.T, s *harness.Site, file string) {
+// compareAuditLog looks for each change that the release has shown, in the same order.
+func (r release) compareAuditLog(t *testing.T, s *harness.Site, file string) {
 	t.Helper()
 	then := r.file(t, "history.jsonl")
 	if then == "" {
@@ -257,7 +257,7 @@ func (r release) compareHistory(t *testing.T, s *harness.Site, file string) {
 	want, got := changesIn(t, then), changesIn(t, s.Run("audit", "log", "--json", "--config", file))
 	got = got[:min(len(got), len(want))] // later ones may follow
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("the history (-then +now):\n%s", diff)
+		t.Errorf("the audit log (-then +now):\n%s", diff)
 	}
 }
 
@@ -322,8 +322,8 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	_, addr := harness.StartUpUnshared(s, dir)
 	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
-	if r.isCopiedTo(t, file) { // an import begins a new history
-		r.compareHistory(t, s, file)
+	if r.isCopiedTo(t, file) { // a restore begins a new audit log
+		r.compareAuditLog(t, s, file)
 	}
 	u := &cluster{Site: s, dir: dir}
 	r.compareExports(t, u)

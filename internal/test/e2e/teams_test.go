@@ -216,5 +216,5 @@ func backupsKeepLists(m *ownMachine) {
 	const port = harness.Port + 1000
 	c.Run(append([]string{"backup", "restore", archive, "--trust", c.config(), "--gateways", "site"}, c.Placement(fresh)...)...)
 	harness.StartUp(c.Site, fresh, "--nfs", c.Addr(port), "--status", c.Addr(port+49))
-	sameLists(m.t, "after an import", want, listsIn(c.MountBy(3, m.Guest, port)))
+	sameLists(m.t, "after a restore", want, listsIn(c.MountBy(3, m.Guest, port)))
 }

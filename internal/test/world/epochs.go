@@ -81,11 +81,11 @@ func (w *World) AwaitOffers(of ...*Replica) {
 	})
 }
 
-// Order carries out the plan, and waits until those of its replicas that run are in its epoch.
-func (w *World) Order(next ...*Replica) {
+// SubmitChange carries out the plan, and waits until those of its replicas that run are in its epoch.
+func (w *World) SubmitChange(next ...*Replica) {
 	w.T.Helper()
 	var change *epoch.Change
-	w.Await(func() (err error) { // a late offer makes the order out of date
+	w.Await(func() (err error) { // a late offer makes the change out of date
 		if change, err = w.Ledger().Next(); err != nil {
 			return err
 		}
@@ -111,5 +111,5 @@ func (w *World) Change(next ...*Replica) {
 		}
 	}
 	w.Plan(next...)
-	w.Order(next...)
+	w.SubmitChange(next...)
 }

@@ -59,7 +59,7 @@ func blamedTheLevel(w *world.World) bool {
 	return false
 }
 
-// The first f primaries serve every request in time, by rules that front ends refuse.
+// The first f primaries serve every request in time, at a level that front ends refuse.
 func TestFaultyPrimariesCannotKeepAClusterBelowTheFloor(t *testing.T) {
 	for _, test := range []struct {
 		f     int

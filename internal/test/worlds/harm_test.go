@@ -147,7 +147,7 @@ func (w *life) changeReplicas(rng *rand.Rand) {
 		var faults sync.WaitGroup
 		defer faults.Wait()
 		faults.Go(func() { w.episode(rng) })
-		w.Order(next...)
+		w.SubmitChange(next...)
 	}()
 	w.awaitCaughtUp()
 	w.hosts = slices.DeleteFunc(w.hosts, func(h *host) bool { return !slices.Contains(next, h.Replica) })

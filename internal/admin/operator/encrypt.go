@@ -11,16 +11,16 @@ import (
 	"bfsd/replica/config"
 )
 
-// NewPassphrase returns the passphrase that seals a client's new key file; nil leaves it in clear
+// NewPassphrase returns the passphrase that encrypts a client's new key file; nil leaves it in clear
 // text. If the command names none, and does not ask for clearText, the key is protected like the old
-// ones: if those are sealed, it gets the operator's passphrase, and fails without one.
+// ones: if those are encrypted, it gets the operator's passphrase, and fails without one.
 func (o *Operator) NewPassphrase(c *config.Client, named []byte, clearText bool) ([]byte, error) {
 	if named != nil || clearText {
 		return named, nil
 	}
-	unsealed := clusterdir.KeepEncrypted("--encrypt", o.oldKeys(c)...)
-	if unsealed == nil || o.options.PassphraseFile == "" {
-		return nil, unsealed
+	refusal := clusterdir.KeepEncrypted("--encrypt", o.oldKeys(c)...)
+	if refusal == nil || o.options.PassphraseFile == "" {
+		return nil, refusal
 	}
 	passphrase, err := clusterdir.ReadNewPassphrase(o.options.PassphraseFile)
 	if err != nil {
@@ -29,7 +29,7 @@ func (o *Operator) NewPassphrase(c *config.Client, named []byte, clearText bool)
 	return passphrase, nil
 }
 
-// oldKeys lists the files that tell whether a client's key is sealed: its own or, if that is not on
+// oldKeys lists the files that tell whether a client's key is encrypted: its own or, if that is not on
 // this machine, those of its kind.
 func (o *Operator) oldKeys(c *config.Client) []string {
 	if o.Is(c.ID) {
@@ -43,17 +43,17 @@ func (o *Operator) oldKeys(c *config.Client) []string {
 	return old
 }
 
-// sealKey gives a passphrase, unless it is nil, to the key file that an earlier attempt has left in
+// encryptKey gives a passphrase, unless it is nil, to the key file that an earlier attempt has left in
 // clear text.
-func sealKey(path string, id auth.Identity, passphrase []byte) error {
-	if passphrase == nil || clusterdir.Sealed(path) {
+func encryptKey(path string, id auth.Identity, passphrase []byte) error {
+	if passphrase == nil || clusterdir.IsEncrypted(path) {
 		return nil
 	}
-	sealed, err := auth.EncodeKeyFile(id, passphrase)
+	encrypted, err := auth.EncodeKeyFile(id, passphrase)
 	if err != nil {
 		return err
 	}
-	return atomicfile.Replace(path, sealed, 0o600)
+	return atomicfile.Replace(path, encrypted, 0o600)
 }
 
 // home is the directory of a client's key on this machine.

@@ -76,10 +76,10 @@ func TestADirectoryHasMoreSubdirectoriesThanLinkMax(t *testing.T) {
 		n.Nlink = fsop.LinkMax
 		w.fs.files.Put(&n)
 		if s := w.do(alice, &fsop.Mkdir{Dir: users, Name: "one more"}).Code(); s != want {
-			t.Errorf("rules %d: mkdir has status %d, want %d", level, s, want)
+			t.Errorf("level %d: mkdir has status %d, want %d", level, s, want)
 		}
 		if s := w.do(alice, &fsop.Rename{FromDir: other, FromName: "moved", ToDir: users, ToName: "moved"}).Code(); s != want {
-			t.Errorf("rules %d: rename has status %d, want %d", level, s, want)
+			t.Errorf("level %d: rename has status %d, want %d", level, s, want)
 		}
 		if want == fsop.OK {
 			if links := must[*fsop.GetAttrResult](w, alice, &fsop.GetAttr{Object: users}).Attr.Nlink; links != fsop.LinkMax+2 {
@@ -89,8 +89,8 @@ func TestADirectoryHasMoreSubdirectoriesThanLinkMax(t *testing.T) {
 	}
 }
 
-// Until the whole group has raised the rules, this release behaves like commit ee8dc4c.
-func TestDataRulesWaitForTheGroup(t *testing.T) {
+// Until the whole group has raised the level, this release behaves like commit ee8dc4c.
+func TestLevelDataWaitsForTheGroup(t *testing.T) {
 	w := newWorld(t, Config{MaxBytes: 1 << 20})
 	root := w.root()
 	create := &fsop.Create{Dir: root, Name: "lock", How: fsop.Exclusive, Verf: 7}

@@ -38,7 +38,7 @@ func (f *Finder) Check(p Plan) (refused int, s fsop.Status) {
 	quotas := f.head.Quotas
 	for i, c := range p {
 		before, after := f.TermsOf(c.Dir), p.TermsAfter(f.view(), c.Dir.Ino)
-		begins := after.IsOrdered() && !before.HasQuota()
+		begins := after.IsConfigured() && !before.HasQuota()
 		beginsEach := after.Each.IsSet() && !before.Each.IsSet()
 		if begins {
 			quotas++
@@ -69,7 +69,7 @@ func (f *Finder) depthAfter(p Plan, at Node) (depth int) {
 		if at.Ino != layout.RootIno {
 			parent = p.TermsAfter(f.view(), at.Parent)
 		}
-		if terms.IsOrdered() || parent.Each.IsSet() {
+		if terms.IsConfigured() || parent.Each.IsSet() {
 			depth++
 		}
 		above, exists := f.node(at.Parent)
@@ -90,7 +90,7 @@ func (b *Book) Limit(dir Node, terms Terms, contents Contents) {
 	b.Open(layout.InoMax)
 	f := b.Finder()
 	wasAccount, eachBefore := f.isAccount(dir), f.TermsOf(dir).Each
-	if terms.IsOrdered() || !b.view().Account(dir.Ino).Gone {
+	if terms.IsConfigured() || !b.view().Account(dir.Ino).Gone {
 		b.setTerms(dir.Ino, terms)
 	}
 	changesDefaults := dir.Subdirs > 0 && eachBefore != terms.Each
@@ -153,17 +153,17 @@ func (b *Book) FollowExports(before, now []fsop.Export) {
 	}))
 }
 
-// Ordered is what an operator has set for the directory with a number.
-type Ordered struct {
+// Configured is what an operator has set for the directory with a number.
+type Configured struct {
 	dir   uint64
 	terms Terms
 }
 
-// Ordered returns all that operators have set for directories, for another state.
-func (v View) Ordered() (list []Ordered) {
+// Configured returns all that operators have set for directories, for another state.
+func (v View) Configured() (list []Configured) {
 	for dir, a := range v.From(0) {
-		if a.IsOrdered() {
-			list = append(list, Ordered{dir, a.Terms})
+		if a.IsConfigured() {
+			list = append(list, Configured{dir, a.Terms})
 		}
 	}
 	return list
@@ -171,7 +171,7 @@ func (v View) Ordered() (list []Ordered) {
 
 // Adopt sets the quotas of another state for those directories that this one has, too. As in
 // FollowExports, that of an export needs the export.
-func (b *Book) Adopt(list []Ordered, contents Contents) {
+func (b *Book) Adopt(list []Configured, contents Contents) {
 	for _, q := range list {
 		if _, exported := b.files.Export(q.dir); !q.terms.Lasting && !exported {
 			q.terms.Own = Limits{}

@@ -48,9 +48,9 @@ func TestOwnersAreProcessesWhateverTheirHandle(t *testing.T) {
 	after.want(fsop.OK, &fsop.LockCancel{Object: f, Owner: after.owner, Range: fsop.LockRange{Length: 1}, Exclusive: true})
 }
 
-// Locks that one process took by two handles under the first rules have one owner under later rules: it can release them, and the
+// Locks that one process took by two handles at level 1 have one owner at later levels: it can release them, and the
 // state is sound.
-func TestLocksOfTheFirstRulesKeepTheirOwners(t *testing.T) {
+func TestLocksOfLevel1KeepTheirOwners(t *testing.T) {
 	w, f := lockWorld(t)
 	one, two, other := w.locker("1", 1), w.locker("1", 1), w.locker("2", 2)
 	two.owner.OH = "two"
@@ -70,8 +70,8 @@ func TestLocksOfTheFirstRulesKeepTheirOwners(t *testing.T) {
 	}
 }
 
-// A process owns its locks from the time of the first rules, which did not record its server.
-func TestLocksOfTheFirstRulesHaveNoServer(t *testing.T) {
+// A process owns its locks from the time of level 1, which did not record its server.
+func TestLocksOfLevel1HaveNoServer(t *testing.T) {
 	w, f := lockWorld(t)
 	p, q := w.locker("1", 0), w.locker("2", 0)
 	p.takes(f, 0, 10)
@@ -153,7 +153,7 @@ func TestALockThatOutlastsItsClient(t *testing.T) {
 		w.fs.tree.Delete(lock.IndexKey(1, f.Ino))
 		w.watches(fsop.LockSilence + 2*fsop.LockExpiry)
 		if r := next.run(next.args(f, 0, 0, true, false)); r.Status != fsop.EAGAIN {
-			t.Errorf("rules %d: status %d", level, r.Status)
+			t.Errorf("level %d: status %d", level, r.Status)
 		}
 	}
 }
@@ -263,7 +263,7 @@ func TestLocksInAnExportThatWasWithdrawn(t *testing.T) {
 	want(fsop.OK, 1, "10.0.0.2", lock("10.0.0.2"))
 }
 
-// Under the first rules LockLives is answered as by a release that does not know it. Under later rules it distinguishes the lives
+// At level 1 LockLives is answered as by a release that does not know it. At later levels it distinguishes the lives
 // of a machine.
 func TestLockLives(t *testing.T) {
 	w, f := lockWorld(t)
