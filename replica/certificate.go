@@ -50,7 +50,7 @@ func VerifyCertificate(cluster *config.Cluster, at wire.CheckpointRef, frames []
 			return nil, fmt.Errorf("the certificate of checkpoint %d: signature %d is not in the canonical encoding", at.Seq, i)
 		}
 		signed[c.Sender()] = true
-		if auth.VerifySignature(cluster.ID.InEpoch(cluster.Epoch.Number), replicaPrincipal(c.Sender()), cluster.Replicas[c.Sender()].Key, c.SignedBytes(), c.SignatureBytes()) {
+		if auth.VerifySignature(cluster.ID.InEpoch(cluster.Epoch.Number), c.Sender().Principal(), cluster.Replicas[c.Sender()].Key, c.SignedBytes(), c.SignatureBytes()) {
 			proof = append(proof, c)
 		}
 	}
@@ -58,14 +58,6 @@ func VerifyCertificate(cluster *config.Cluster, at wire.CheckpointRef, frames []
 		return nil, fmt.Errorf("the certificate of checkpoint %d holds %d signatures, of which %d are valid; %d are needed", at.Seq, len(frames), len(proof), cluster.F()+1)
 	}
 	return proof, nil
-}
-
-func replicaPrincipal(id wire.ReplicaID) wire.Principal {
-	return wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}
-}
-
-func clientPrincipal(id wire.ClientID) wire.Principal {
-	return wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
 }
 
 // splitProof is the inverse of encodeProof, without decoding the frames.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/buffer"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/internal/eventloop"
 	"bfsd/replica/pbft"
 	"bfsd/replica/transfer"
@@ -50,9 +51,9 @@ func (f *fetcher) start(e pbft.FetchState) {
 	ended := f.ended
 	d := transfer.NewFetcher(e.Root, e.Sources, f.worker.cache, func(to wire.ReplicaID, digests []wire.Digest) {
 		digests = transfer.WithPlaces(digests, f.disk.place)
-		f.net.send(replicaPrincipal(to), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
+		f.net.send(to.Principal(), wire.Encode(&wire.Fetch{Replica: f.self, Root: e.Root, Digests: digests}))
 	})
-	d.Linked = func(id wire.ReplicaID) bool { return f.net.links.Connected(replicaPrincipal(id)) }
+	d.Linked = func(id wire.ReplicaID) bool { return f.net.links.Connected(id.Principal()) }
 	f.download.Store(d)
 	go func() {
 		defer close(ended)
@@ -95,9 +96,7 @@ func (f *fetcher) restore(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 // any link, and users would then wait for a question to a dead replica.
 func (f *fetcher) awaitLinks(ctx context.Context) {
 	for began := time.Now(); bits.OnesCount64(f.net.lostPeers()) > len(f.net.peers)/3 && time.Since(began) < transfer.Retry; {
-		select {
-		case <-time.After(time.Millisecond):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, time.Millisecond) {
 			return
 		}
 	}

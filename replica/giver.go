@@ -34,13 +34,13 @@ func (g *giver) giveState(asked auth.Verified) (bytes int) {
 	switch m := asked.Message().(type) {
 	case *wire.Fetch:
 		// Users may be waiting until a newcomer has the epoch's first state.
-		if sent := g.giveNodes(replicaPrincipal(m.Replica), m.Root, m.Digests); m.Root != g.start.Root {
+		if sent := g.giveNodes(m.Replica.Principal(), m.Root, m.Digests); m.Root != g.start.Root {
 			return sent
 		}
 	case *wire.ClientFetch:
 		if m.Root == (wire.Digest{}) {
-			g.tellStable(clientPrincipal(m.Client))
-		} else if sent := g.giveNodes(clientPrincipal(m.Client), m.Root, m.Digests); m.Client < epoch.FirstJoiner {
+			g.tellStable(m.Client.Principal())
+		} else if sent := g.giveNodes(m.Client.Principal(), m.Root, m.Digests); m.Client < epoch.FirstJoiner {
 			return sent // users are throttled for a newcomer, so it must not be throttled for them
 		}
 	}

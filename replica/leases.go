@@ -44,7 +44,7 @@ func (f *leases) begin() {
 		case *wire.Trim:
 			m.Replica = f.driver.self
 		}
-		f.driver.machine.Send(clientPrincipal(to), m)
+		f.driver.machine.Send(to.Principal(), m)
 	})
 }
 
@@ -87,7 +87,7 @@ func (f *leases) reply(r *wire.Reply) {
 }
 
 func (f *leases) send(r *wire.Reply) {
-	f.driver.machine.Send(clientPrincipal(r.Client), r)
+	f.driver.machine.Send(r.Client.Principal(), r)
 	f.driver.reuse(r)
 }
 

@@ -124,7 +124,7 @@ func (r *levels) look(d *Driver) {
 	m := &wire.Rules{Replica: d.self, Supported: r.own.Supported, Bound: r.own.Bound, Agreed: r.own.Agreed}
 	for i := range r.heard {
 		if id := wire.ReplicaID(i); id != d.self && d.machine.Linked(id) {
-			d.machine.Send(replicaPrincipal(id), m)
+			d.machine.Send(id.Principal(), m)
 		}
 	}
 }

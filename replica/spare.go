@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
 )
@@ -95,9 +96,7 @@ func (st *storage) takeBack() error {
 func (st *storage) watchSpare(ctx context.Context) {
 	wait := st.spare.patience / 6
 	for st.spare.kept.Load() {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
 		dir, err := store.Spare(st.spare.options.FS, st.spare.options.Dir)

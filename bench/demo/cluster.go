@@ -18,6 +18,7 @@ import (
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/admin/supervisor"
 	"bfsd/internal/base/child"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/test/loopback"
@@ -196,10 +197,8 @@ func retry(ctx context.Context, try func() error) error {
 		if err == nil {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 20*time.Millisecond) {
 			return fmt.Errorf("waiting for the cluster: %w", err)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 type backupCreateCmd struct {
-	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	Output   string        `required:"" short:"o" placeholder:"FILE" nonempty:"" help:"Write the backup here; - is standard output. The file appears once it is complete, and is compressed if its name ends in .gz or .zst."`
 	Force    bool          `help:"Overwrite FILE if it exists. If it is a symbolic link of yours or of root, overwrite its target."`
 	Newest   bool          `help:"Back up the newest checkpoint of any replica. This works without a quorum, but the changes of the last 15 seconds may be missing."`

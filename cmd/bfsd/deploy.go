@@ -14,8 +14,8 @@ import (
 )
 
 type deployCmd struct {
-	Members       []string      `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
-	Config        string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	Members []string `arg:"" optional:"" name:"member[=host]" nonempty:"" help:"replica-I, or the name of a gateway or of a mirror's backup client. The host may be USER@HOST, and is remembered (default: all members with a known host)."`
+	configFlag
 	DryRun        bool          `help:"Check the hosts, and print the plan."`
 	User          string        `name:"ssh-user" placeholder:"NAME" nonempty:"" help:"Log in as this user, who is root or may use sudo without a password; it is remembered (default: as ssh is configured)."`
 	Skip          []string      `placeholder:"MEMBER" nonempty:"" help:"Leave these members out."`
@@ -75,7 +75,7 @@ func (c deployCmd) Run(p *process) error {
 }
 
 func (c deployCmd) operator() operatorFlags {
-	return operatorFlags{Config: c.Config, Timeout: examineTime, keyFlags: c.keyFlags}
+	return operatorFlags{configFlag: c.configFlag, Timeout: examineTime, keyFlags: c.keyFlags}
 }
 
 // lockouts is rollout.Options.Lockouts.

@@ -12,7 +12,7 @@ import (
 )
 
 type doctorCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	ID      *uint32       `name:"id" placeholder:"I" help:"This machine runs replica I: check its key, ports and disk too."`
 	Dir     string        `placeholder:"DIR" nonempty:"" help:"Its data directory (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	JSON    bool          `name:"json" help:"Print one JSON object instead of text."`
@@ -29,7 +29,7 @@ Exit code 0: nothing is wrong, though there may be warnings; 6: something is wro
 func (c doctorCmd) Run(p *process) error {
 	options := doctor.Options{Config: c.Config, ID: c.ID, Dir: c.Dir, Key: c.Key, PassphraseFile: c.PassphraseFile, Timeout: c.Timeout, Build: buildName()}
 	if c.ID == nil && c.Key == "" { // a member's machine has no operator's key
-		flags := operatorFlags{Config: c.Config, Timeout: examineTime, keyFlags: c.keyFlags}
+		flags := operatorFlags{configFlag: c.configFlag, Timeout: examineTime, keyFlags: c.keyFlags}
 		options.Lockouts = func(report doctor.Report) []doctor.Finding { return flags.upgradeFindings(p, report) }
 	}
 	findings, err := doctor.Examine(p.ctx, options)

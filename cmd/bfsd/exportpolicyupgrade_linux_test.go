@@ -78,7 +78,7 @@ func TestDeployLeavesADecisionThatLocksSomebodyOutToTheOperator(t *testing.T) {
 	var found []doctor.Finding
 	harness.Await(t, "the list of those who would be locked out", func() bool {
 		var err error
-		found, err = deployCmd{Config: config}.examine(p, true)
+		found, err = deployCmd{configFlag: configFlag{config}}.examine(p, true)
 		kit.Must(t, err)
 		if said.Len() > 0 {
 			t.Fatalf("deploy has decided:\n%s", &said)

@@ -14,7 +14,7 @@ import (
 )
 
 type fsckCmd struct {
-	Config  string  `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	ID      *uint32 `xor:"source,trust" name:"id" placeholder:"I" help:"The replica to check: 0 to n-1. It must not be running."`
 	Dir     string  `xor:"dir" placeholder:"DIR" nonempty:"" help:"Its data directory, or a store that was set aside (default: the one with which it last ran here, or replica-I beside cluster.toml)."`
 	Mirror  string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd backup verify does: exit code 5 says that it is damaged, forged or of another cluster."`

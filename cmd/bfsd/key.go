@@ -68,7 +68,7 @@ type keyOwner struct {
 }
 
 type keyMakeCmd struct {
-	Config string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	keyOwner
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
 	Out            string `name:"output" short:"o" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
@@ -99,7 +99,7 @@ func (c keyMakeCmd) Run(p *process) error {
 			return err
 		}
 	}
-	id := auth.Identity{Cluster: cluster.ID, Principal: wire.Principal{Role: wire.RoleClient, ID: uint32(g.ID)}, Key: auth.GenerateKey(), Number: c.Number}
+	id := auth.Identity{Cluster: cluster.ID, Principal: g.ID.Principal(), Key: auth.GenerateKey(), Number: c.Number}
 	if err := auth.WriteKeyFile(c.Out, id, passphrase); errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", c.Out)
 	} else if err != nil {

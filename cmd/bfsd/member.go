@@ -176,7 +176,7 @@ func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 }
 
 type memberMakeKeyCmd struct {
-	Config         string `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	Out            string `name:"output" short:"o" required:"" type:"path" placeholder:"FILE" help:"The new key file, usually replica-I/key beside cluster.toml; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" help:"Encrypt it with the passphrase in this file's first line."`
 }

@@ -13,7 +13,7 @@ import (
 )
 
 type memberListCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	Timeout time.Duration `default:"2s" help:"How long to wait for each replica (${default})."`
 	JSON    bool          `name:"json" help:"Print one JSON object instead of a table."`
 }

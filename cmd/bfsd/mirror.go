@@ -20,7 +20,7 @@ import (
 )
 
 type mirrorCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	Dir     string        `required:"" placeholder:"DIR" nonempty:"" help:"The mirror. At first, an empty or a new directory."`
 	Every   time.Duration `placeholder:"TIME" help:"Keep running, and begin a run so often, such as 10m. A run that fails is reported, and the next one tries again, unless the replicas refuse the key."`
 	Status  string        `placeholder:"HOST:PORT" help:"With --every: serve the mirror's age and health at http://HOST:PORT/metrics."`

@@ -15,9 +15,9 @@ import (
 )
 
 type putCmd struct {
-	Source         string        `arg:"" nonempty:"" help:"A local directory, or a mount of another server."`
-	Path           string        `arg:"" nonempty:"" help:"The directory that gets its contents, from the file system's root, such as /home."`
-	Config         string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	Source string `arg:"" nonempty:"" help:"A local directory, or a mount of another server."`
+	Path   string `arg:"" nonempty:"" help:"The directory that gets its contents, from the file system's root, such as /home."`
+	configFlag
 	Key            string        `placeholder:"FILE" help:"A gateway's key that no other process uses."`
 	PassphraseFile string        `type:"path" placeholder:"FILE" help:"Open an encrypted key file with the passphrase in this file's first line."`
 	Delete         bool          `help:"Delete what only the cluster has below the path, and replace files of another type. Try it with --dry-run first."`

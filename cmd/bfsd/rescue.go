@@ -99,7 +99,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	if err := printClients(p, r.Clients); err != nil {
 		return err
 	}
-	if err := (memberListCmd{Config: c.Config, Timeout: 2 * time.Second}).Run(p); err != nil {
+	if err := (memberListCmd{configFlag: c.configFlag, Timeout: 2 * time.Second}).Run(p); err != nil {
 		return err
 	}
 	fmt.Fprintln(p.stdout)

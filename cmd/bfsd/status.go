@@ -17,7 +17,7 @@ import (
 )
 
 type statusCmd struct {
-	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	JSON     bool          `name:"json" help:"Print one JSON object instead of a table."`
 	Watch    bool          `help:"Refresh until Ctrl-C: in place in a terminal, else one line each time (with --json: one object)."`
 	Interval time.Duration `default:"1s" placeholder:"TIME" help:"How often, with --watch (${default})."`

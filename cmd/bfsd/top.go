@@ -20,7 +20,7 @@ import (
 )
 
 type topCmd struct {
-	Config   string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	JSON     bool          `name:"json" help:"Print one JSON object instead of a table."`
 	Watch    bool          `help:"Refresh until Ctrl-C, also without a terminal: one table each time (with --json: one object on a line)."`
 	Interval time.Duration `default:"1s" placeholder:"TIME" help:"How often to refresh (${default})."`

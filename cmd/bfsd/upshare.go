@@ -37,7 +37,7 @@ func (c upCmd) admit(p *process, local *supervisor.Cluster) error {
 	if len(networks) == 0 && !earlier {
 		return nil
 	}
-	o, err := operatorFlags{Config: c.configPath(), Timeout: time.Minute, keyFlags: keyFlagsOfEnvironment()}.open(p)
+	o, err := operatorFlags{configFlag: configFlag{c.configPath()}, Timeout: time.Minute, keyFlags: keyFlagsOfEnvironment()}.open(p)
 	if err != nil && len(networks) == 0 {
 		p.tell(doctor.HeldText + ". Decide with: " + doctor.UpgradeCommand(c.configPath()))
 		return nil

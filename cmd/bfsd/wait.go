@@ -9,7 +9,7 @@ import (
 )
 
 type waitCmd struct {
-	Config  string        `default:"${config}" env:"BFSD_CONFIG" placeholder:"FILE" help:"The cluster's cluster.toml (default: the first in ., bfsd-data, cluster, bfsd-cluster and /etc/bfsd)."`
+	configFlag
 	ID      []uint32      `name:"id" placeholder:"I" help:"Wait for only these replicas (default: all)."`
 	Timeout time.Duration `default:"5m" help:"Give up after this time (${default})."`
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/client"
 	"bfsd/replica/transport"
 )
@@ -18,7 +19,7 @@ const (
 func complain(ctx context.Context, front *client.Client) error {
 	var links *transport.Transport
 	var w witness
-	for again := true; again; again = pause(ctx, time.Second) {
+	for again := true; again; again = ctxtime.Sleep(ctx, time.Second) {
 		stats := front.Stats()
 		if now := front.Transport(); now != links { // in a new epoch, a number may be another machine's
 			links, w = now, witness{last: stats, lied: map[int]time.Time{}}

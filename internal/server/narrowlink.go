@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica"
 )
@@ -14,7 +15,7 @@ import (
 func warnOfNarrowLink(ctx context.Context, node *replica.Node, log *slog.Logger) {
 	const interval = 10 * time.Second
 	lagged := false
-	for pause(ctx, interval) {
+	for ctxtime.Sleep(ctx, interval) {
 		s, err := node.Status(ctx)
 		if err != nil {
 			continue

@@ -16,9 +16,6 @@ import (
 // ledgerLook is the time between two looks for a planned change of replicas.
 const ledgerLook = 500 * time.Millisecond
 
-// pause reports whether ctx has lasted for d.
-func pause(ctx context.Context, d time.Duration) bool { return receive(ctx, time.After(d)) }
-
 // receive waits for a value from c. It returns false if ctx ends first.
 func receive[T any](ctx context.Context, c <-chan T) bool {
 	select {

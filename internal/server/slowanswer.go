@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/server/fsservice"
 	"bfsd/replica"
 )
@@ -59,7 +60,7 @@ func (a *slowAnswer[T]) run(ctx context.Context, node *replica.Node) {
 		a.renew(fsservice.State(frozen))
 		frozen.Release()
 		done()
-		if !pause(ctx, slowAnswerPause*time.Since(began)) {
+		if !ctxtime.Sleep(ctx, slowAnswerPause*time.Since(began)) {
 			return
 		}
 	}

@@ -39,6 +39,9 @@ type Log struct {
 	omitted int       // denials since the last line
 }
 
+// New returns a Log that writes to out. The parts of a front end share one, and so its rate limit and its counters.
+func New(out *slog.Logger) *Log { return &Log{out: out} }
+
 // Report counts a denial, and logs it unless the rate limit forbids that. Only a line allocates.
 func (l *Log) Report(d Denial) {
 	l.Add(d.Reason)

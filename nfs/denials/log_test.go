@@ -12,7 +12,7 @@ import (
 
 func newLog() (*Log, *bytes.Buffer) {
 	out := new(bytes.Buffer)
-	return Of(slog.New(slog.NewTextHandler(out, nil))), out
+	return New(slog.New(slog.NewTextHandler(out, nil))), out
 }
 
 func TestTheLogIsLimitedAndTheCountIsNot(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/nfs/denials"
 	"bfsd/nfs/internal/bufpool"
 	"bfsd/nfs/xdr"
@@ -131,7 +132,7 @@ func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
 		limits:    limits,
 		common:    semaphore.NewWeighted(int64(limits.Total)),
 		log:       log,
-		denials:   denials.Of(log),
+		denials:   denials.New(log),
 		sockets:   make(map[io.Closer]func()),
 		conns:     make(map[*conn]struct{}),
 		datagrams: make(chan struct{}, limits.Datagrams),
@@ -148,6 +149,9 @@ func NewServer(limits Limits, log *slog.Logger, programs ...Program) *Server {
 	s.workers.idle = make(chan task)
 	return s
 }
+
+// Denials returns the log of the calls that the server and its programs refuse.
+func (s *Server) Denials() *denials.Log { return s.denials }
 
 // Serve accepts connections from l until the server is closed, and closes l. It returns ErrServerClosed after Shutdown or Close,
 // or else the error that ended accepting.
@@ -172,9 +176,7 @@ func (s *Server) Serve(l net.Listener) error {
 		}
 		delay = min(max(2*delay, 5*time.Millisecond), time.Second)
 		s.log.Warn("cannot accept a connection", "addr", l.Addr(), "err", err, "retry_in", delay)
-		select {
-		case <-time.After(delay):
-		case <-s.ctx.Done():
+		if !ctxtime.Sleep(s.ctx, delay) {
 			return ErrServerClosed
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/nfs/denials"
 )
 
@@ -133,10 +134,7 @@ func (c *conn) failHandshake(err error) {
 	// The error may be this front end's own, and then its log must show that it lasts.
 	c.srv.denials.Add(denials.TLS)
 	c.srv.complaints.warn(c.srv.log, "closed a connection", "peer", c.nc.RemoteAddr(), "reason", denials.TLS.String(), "err", err)
-	select {
-	case <-time.After(c.srv.limits.Linger / 2):
-	case <-c.reading.Done():
-	}
+	ctxtime.Sleep(c.reading, c.srv.limits.Linger/2)
 }
 
 func appendWords(b []byte, words ...uint32) []byte {

@@ -86,7 +86,7 @@ func (k *Keyring) othersOf(keys []ClientKey, all bool) (*others, error) {
 	var unusable error
 	for _, id := range slices.Sorted(maps.Keys(clients)) {
 		c := clients[id]
-		p := wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
+		p := id.Principal()
 		if o.clients != nil {
 			entry := clientMAC{public: c.Key, number: c.Number}
 			if before != nil && before.clients[id].public == c.Key {

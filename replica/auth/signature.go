@@ -60,9 +60,9 @@ func (v *Verifier) requestSignature(r *wire.Request) error {
 // keys (Keyring), signs as that replica.
 func (v *Verifier) requestSigner(c wire.ClientID) wire.Principal {
 	if int64(c) < int64(v.replicas) {
-		return replicaPrincipal(wire.ReplicaID(c))
+		return wire.ReplicaID(c).Principal()
 	}
-	return wire.Principal{Role: wire.RoleClient, ID: uint32(c)}
+	return c.Principal()
 }
 
 // requestProof checks a request's key, its MAC or signature, and its client's permission.

@@ -99,7 +99,7 @@ func (v *Verifier) origin(from wire.Principal, m wire.Message) error {
 		if err := v.member(m.Sender()); err != nil {
 			return err
 		}
-		if from != replicaPrincipal(m.Sender()) {
+		if from != m.Sender().Principal() {
 			return fmt.Errorf("it claims to be from replica %d", m.Sender())
 		}
 		return nil
@@ -126,7 +126,7 @@ func (v *Verifier) signature(m wire.SignedMessage) error {
 	if err := v.member(m.Sender()); err != nil {
 		return err
 	}
-	if !v.keys.VerifySignature(replicaPrincipal(m.Sender()), m.SignedBytes(), m.SignatureBytes()) {
+	if !v.keys.VerifySignature(m.Sender().Principal(), m.SignedBytes(), m.SignatureBytes()) {
 		return WrongSignatureError{m.Sender()}
 	}
 	if nv, ok := m.(*wire.NewView); ok {
@@ -176,7 +176,7 @@ func (v *Verifier) requestMAC(r *wire.Request) bool {
 // Sign encodes a replica's own message, and signs it if its kind needs that. The driver sends Raw, and hands the
 // Verified to its own core where the protocol counts the sender's own message.
 func (v *Verifier) Sign(m wire.Message) (Verified, error) {
-	if s, ok := m.(wire.Sent); ok && replicaPrincipal(s.Sender()) != v.self { // a request names no replica
+	if s, ok := m.(wire.Sent); ok && s.Sender().Principal() != v.self { // a request names no replica
 		return Verified{}, fmt.Errorf("seal %v: it names replica %d, not %v", m.Kind(), s.Sender(), v.self)
 	}
 	if s, ok := m.(wire.SignedMessage); ok && s.SignatureBytes() == nil {
@@ -197,8 +197,4 @@ func Authenticate(keys Keys, r *wire.Request, n int) error {
 	}
 	r.Auth = macs
 	return nil
-}
-
-func replicaPrincipal(id wire.ReplicaID) wire.Principal {
-	return wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}
 }

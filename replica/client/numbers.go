@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/replica/wire"
 )
 
@@ -134,6 +135,6 @@ func (s *slot) lastNumber(f int) (last uint64, ok bool) {
 
 // judgeNumber returns the largest number that f+1 replicas report or exceed, and whether it is proven to be the last.
 func judgeNumber(said []uint64, f int) (last uint64, isLast bool) {
-	last = proved(said, f) // which sorts them
+	last = quorum.Reached(said, f) // which sorts them
 	return last, len(said) > 2*f && said[2*f] <= last
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/replica/wire"
 )
 
@@ -29,7 +30,7 @@ func (c *membership) later(s *slot, r *wire.Reply) {
 	if s.open {
 		s.later[r.Replica] = r.Number
 	}
-	executed := proved(slices.Clone(s.later), c.f)
+	executed := quorum.Reached(slices.Clone(s.later), c.f)
 	if executed <= s.number {
 		if r.Digest != wire.NullDigest || r.Number != s.number+1 {
 			c.counters.count(&c.counters.Replicas[r.Replica].FaultyReplies) // the request never existed, as far as we know

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/replica/wire"
 )
 
@@ -27,7 +28,7 @@ func TestTheViewIsOneThatACorrectReplicaHasReached(t *testing.T) {
 			}
 			v.seen(wire.ReplicaID(r), wire.View(view))
 			now := v.current()
-			if least := proved(slices.Clone(honest), f); uint64(now) < least {
+			if least := quorum.Reached(slices.Clone(honest), f); uint64(now) < least {
 				t.Fatalf("view %d, but f+1 correct replicas have reached %d", now, least)
 			}
 			reached := false

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/replica/wire"
 )
 
@@ -30,16 +31,6 @@ func (v *views) seen(r wire.ReplicaID, view wire.View) {
 	defer v.mu.Unlock()
 	if uint64(view) != v.latest[r] {
 		v.latest[r] = uint64(view)
-		v.view.Store(proved(slices.Clone(v.latest), v.f))
+		v.view.Store(quorum.Reached(slices.Clone(v.latest), v.f))
 	}
-}
-
-// proved returns the largest number that f+1 replicas report or exceed, so that a correct one does; 0 if fewer report any. It
-// sorts said.
-func proved(said []uint64, f int) uint64 {
-	if len(said) <= f {
-		return 0
-	}
-	slices.Sort(said)
-	return said[len(said)-1-f]
 }

@@ -39,7 +39,7 @@ func (l *Link) Seal(replica wire.ReplicaID, keys Signer) Seal {
 func (l *Link) Fits(s Seal) bool {
 	o := &l.Change
 	return int64(s.Replica) < int64(len(o.From)) && auth.VerifySignature(o.Cluster.InEpoch(o.Epoch-1),
-		wire.Principal{Role: wire.RoleReplica, ID: uint32(s.Replica)}, o.From[s.Replica], l.sealed(), s.Signature)
+		s.Replica.Principal(), o.From[s.Replica], l.sealed(), s.Signature)
 }
 
 // Check verifies all signatures by the keys that the link itself names. Whether these deserve trust

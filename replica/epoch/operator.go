@@ -28,7 +28,7 @@ func Operators(clients []config.Client) (operators []Operator) {
 }
 
 func (o Operator) signed(cluster auth.ClusterID, msg, signature []byte) bool {
-	return auth.VerifySignature(cluster, wire.Principal{Role: wire.RoleClient, ID: uint32(o.ID)}, o.Key, msg, signature)
+	return auth.VerifySignature(cluster, o.ID.Principal(), o.Key, msg, signature)
 }
 
 // Endorsement is one operator's word that a key is an operator's, too. It convinces members whose

@@ -3,6 +3,7 @@ package lease
 import (
 	"slices"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/replica/wire"
 )
 
@@ -58,6 +59,5 @@ func (h *Holder) Debt(now int64) int64 {
 	for i := range h.sources {
 		debts = append(debts, max(h.sources[i].trimmed-now, 0))
 	}
-	slices.Sort(debts)
-	return debts[len(debts)-1-h.f]
+	return quorum.Reached(debts, h.f)
 }

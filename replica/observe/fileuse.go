@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/internal/base/terminal"
 )
 
@@ -131,11 +132,11 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 // agreedCount returns the highest number that more than f reports reach. The median by bytes may be
 // a faulty replica's report.
 func agreedCount(said []*FileUse, f int, count func(*FileUse) uint64) uint64 {
-	if len(said) <= f {
-		return 0
+	var counts []uint64
+	for _, use := range said {
+		counts = append(counts, count(use))
 	}
-	said = slices.SortedFunc(slices.Values(said), func(a, b *FileUse) int { return cmp.Compare(count(b), count(a)) })
-	return count(said[f])
+	return quorum.Reached(counts, f)
 }
 
 // agreedFlag reports whether more than f reports have a flag set.

@@ -14,7 +14,7 @@ import (
 // have left, because new machines take their numbers.
 func (o *Observer) EnterEpoch(n int, left []wire.ReplicaID) {
 	for _, id := range left {
-		p := wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}
+		p := id.Principal()
 		o.metrics.suspicions.DeletePartialMatch(prometheus.Labels{"replica": strconv.FormatUint(uint64(id), 10)})
 		o.metrics.refused.DeletePartialMatch(prometheus.Labels{"from": p.String()})
 		o.chronicle.forget(p.ID)

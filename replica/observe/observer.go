@@ -147,7 +147,7 @@ func (o *Observer) RefusedPassedOn(from wire.Principal, err error) {
 
 // RefusedKey records a request that was made with a replaced key.
 func (o *Observer) RefusedKey(c wire.ClientID) {
-	o.metrics.refused.WithLabelValues(wire.Principal{Role: wire.RoleClient, ID: uint32(c)}.String(), refusedKey).Inc()
+	o.metrics.refused.WithLabelValues(c.Principal().String(), refusedKey).Inc()
 }
 
 // suspect records that a replica misbehaved.
@@ -211,7 +211,7 @@ func (o *Observer) peers() []wire.Principal {
 	var list []wire.Principal
 	for i := range o.config.N {
 		if wire.ReplicaID(i) != o.config.Self {
-			list = append(list, wire.Principal{Role: wire.RoleReplica, ID: uint32(i)})
+			list = append(list, wire.ReplicaID(i).Principal())
 		}
 	}
 	return list

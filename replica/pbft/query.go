@@ -68,7 +68,7 @@ func (c *Core) tickReads(out *Effects) {
 	for i := range c.reads {
 		if q := &c.reads[i]; !q.early && !q.done && !q.told {
 			q.told = true
-			to := wire.Principal{Role: wire.RoleClient, ID: uint32(q.req.Client)}
+			to := q.req.Client.Principal()
 			out.add(Send{To: to, Msg: &wire.Reading{Replica: c.me, Slot: q.req.Slot, Number: q.req.Number}})
 		}
 	}

@@ -16,7 +16,7 @@ func (n *node) PassOn(m *wire.Carry) {
 		case n.traitor != nil:
 			n.traitor.passOn(id, m.Frame)
 		default:
-			n.w.net.send(replicaPrincipal(n.id), replicaPrincipal(id), m.Frame, 0)
+			n.w.net.send(n.id.Principal(), id.Principal(), m.Frame, 0)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func (t *traitor) passOn(to wire.ReplicaID, frame []byte) {
 		}
 	}
 	if !t.has[mute] && !t.has[starving] {
-		t.emit(replicaPrincipal(to), frame, delay)
+		t.emit(to.Principal(), frame, delay)
 	}
 }
 

@@ -90,12 +90,12 @@ func TestEpochs_aReplicaThatFetchesTheLastStateAnnouncesIt(t *testing.T) {
 	w := beforeChange(t, 1)
 	w.deafenAll(wire.KindCheckpoint)
 	missed := append(slices.Clone(ordering), wire.KindDecided)
-	w.net.deafen(replicaPrincipal(2), missed...)
+	w.net.deafen(wire.ReplicaID(2).Principal(), missed...)
 	awaitEnd(t, w)
 	w.pass(20 * millisecond)
 	w.nodes[3].crash()
 	w.net.heal()
-	w.net.deafen(replicaPrincipal(2), missed...)
+	w.net.deafen(wire.ReplicaID(2).Principal(), missed...)
 	await(t, w, "the link", 2*second, func() bool { return w.following.opened })
 	if w.stats.Transfers == 0 {
 		t.Error("nobody has fetched the state")
@@ -106,7 +106,7 @@ func TestEpochs_aPrimaryWithoutTheFirstStateStallsNobody(t *testing.T) {
 	w := beforeChange(t, 1)
 	awaitEnd(t, w)
 	next := w.following
-	next.net.deafen(replicaPrincipal(0), wire.KindData)
+	next.net.deafen(wire.ReplicaID(0).Principal(), wire.KindData)
 	h := next.nodes[0].host
 	await(t, w, "the primary's link", second, func() bool { return h.chain.Epoch() == 1 })
 	h.node.disk.stable = nil

@@ -42,7 +42,7 @@ func (w *world) forgeLink() *epoch.Link {
 	case 1: // seals that the same keys have made in another epoch
 		in++
 	case 2:
-		l.Seals = slices.Repeat([]epoch.Seal{l.Seal(0, signer(replicaPrincipal(0), o.From[0], in))}, seals)
+		l.Seals = slices.Repeat([]epoch.Seal{l.Seal(0, signer(wire.ReplicaID(0).Principal(), o.From[0], in))}, seals)
 		return l
 	case 3: // the operator's signature is for another order
 		o.Operators = []epoch.Operator{thief}
@@ -57,7 +57,7 @@ func (w *world) forgeLink() *epoch.Link {
 		l.Signed = *o.Sign(operatorSigner(o.By))
 	}
 	for id := range wire.ReplicaID(seals) {
-		l.Seals = append(l.Seals, l.Seal(id, signer(replicaPrincipal(id), o.From[id], in)))
+		l.Seals = append(l.Seals, l.Seal(id, signer(id.Principal(), o.From[id], in)))
 	}
 	return l
 }
@@ -94,6 +94,6 @@ func (t *traitor) confuseEpochs() {
 		t.say(t.someone(), &wire.Seal{Replica: t.n.id, Seq: at.Seq, Root: at.Root, Signature: make([]byte, wire.SignatureSize)})
 	}
 	if p := w.previous; p != nil && len(p.forged.signed) > 0 && t.rng.IntN(10) == 0 {
-		t.emit(replicaPrincipal(t.someone()), p.forged.signed[t.rng.IntN(len(p.forged.signed))], 0)
+		t.emit(t.someone().Principal(), p.forged.signed[t.rng.IntN(len(p.forged.signed))], 0)
 	}
 }

@@ -152,7 +152,7 @@ func (n *node) mayLosePower() {
 func (o *operator) spreadChains() {
 	for _, h := range o.hosts {
 		if w := o.epochs[h.chain.Epoch()]; w.following != nil && h.runs() && !h.retired {
-			self := replicaPrincipal(h.node.id % wire.ReplicaID(w.plan.n)) // a newcomer stands beside a replica
+			self := (h.node.id % wire.ReplicaID(w.plan.n)).Principal() // a newcomer stands beside a replica
 			w.askForChain(self, func(links []*epoch.Link) {
 				if h.runs() && !h.retired {
 					h.store(o.extend(h.chain, links))

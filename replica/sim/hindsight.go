@@ -24,7 +24,7 @@ func (t *traitor) remember(m wire.Message) {
 // relay sends a replica one of the clients' requests again.
 func (t *traitor) relay() {
 	if len(t.heard) > 0 {
-		t.emit(replicaPrincipal(t.someone()), wire.Encode(t.heard[t.rng.IntN(len(t.heard))]), 0)
+		t.emit(t.someone().Principal(), wire.Encode(t.heard[t.rng.IntN(len(t.heard))]), 0)
 	}
 }
 
@@ -53,7 +53,7 @@ func (t *traitor) stuff(info pbft.Info) {
 	}
 	to := t.someone()
 	t.say(to, wire.NewPrePrepare(info.View, info.High, t.n.id, t.n.service.Propose(t.n.wall()), requests, make([]bool, len(requests))))
-	t.emit(replicaPrincipal(to), t.seal(wire.NewRequestBody(t.n.id, requests, nil)), p.jitter)
+	t.emit(to.Principal(), t.seal(wire.NewRequestBody(t.n.id, requests, nil)), p.jitter)
 }
 
 // echo makes traitors repeat a correct replica's tentative reply, as it is or as a final one: what that replica has executed may yet be

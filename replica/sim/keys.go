@@ -22,12 +22,12 @@ type keys struct {
 var _ auth.Keys = (*keys)(nil)
 
 func (w *world) clientKeys(id wire.ClientID) *keys {
-	return &keys{self: clientPrincipal(id), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
+	return &keys{self: id.Principal(), world: w.plan.secret, replicas: w.plan.n, clients: w.plan.core.Clients}
 }
 
 // RequestMAC implements auth.Keys.
 func (k *keys) RequestMAC(c wire.ClientID, r wire.ReplicaID, d wire.Digest) (mac [auth.MACSize]byte, ok bool) {
-	own := k.self == clientPrincipal(c) || k.self == replicaPrincipal(r)
+	own := k.self == c.Principal() || k.self == r.Principal()
 	if !own || int(r) >= k.replicas || !k.knows(c) {
 		return mac, false
 	}
@@ -75,12 +75,4 @@ func (k *keys) signature(p wire.Principal, msg []byte) []byte {
 func mix(a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a^0xa0761d6478bd642f, b^0xe7037ed1a0b428db)
 	return hi ^ lo
-}
-
-func replicaPrincipal(id wire.ReplicaID) wire.Principal {
-	return wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}
-}
-
-func clientPrincipal(id wire.ClientID) wire.Principal {
-	return wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
 }

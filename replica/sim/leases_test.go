@@ -27,7 +27,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 	promises := func() bool {
 		asked++
 		w.queue = nil
-		n.arrive(clientPrincipal(clientBase+1), wire.Encode(&wire.Renew{Client: clientBase + 1, Life: 1, Number: asked}))
+		n.arrive(wire.ClientID(clientBase+1).Principal(), wire.Encode(&wire.Renew{Client: clientBase + 1, Life: 1, Number: asked}))
 		for _, e := range w.queue {
 			if len(e.frame) > 0 && wire.Kind(e.frame[0]) == wire.KindPromise {
 				return true
@@ -58,11 +58,11 @@ func TestAFetchedStateOutdatesEveryCache(t *testing.T) {
 	t.Cleanup(w.stopCoroutines)
 	await(t, w, "the first calls", 10*second, func() bool { return w.idle() && w.whole() })
 	w.pass(200 * millisecond)
-	w.net.deafen(replicaPrincipal(3), append(slices.Clone(ordering), wire.KindDecided)...)
+	w.net.deafen(wire.ReplicaID(3).Principal(), append(slices.Clone(ordering), wire.KindDecided)...)
 	n := w.nodes[3]
 	for answered := range uint64(2) { // the first lease is a trial
-		n.arrive(clientPrincipal(clientBase), wire.Encode(&wire.Follow{Client: clientBase, Life: 1, LetGo: answered}))
-		n.arrive(clientPrincipal(clientBase), wire.Encode(&wire.Renew{Client: clientBase, Life: 1, Number: answered + 1}))
+		n.arrive(wire.ClientID(clientBase).Principal(), wire.Encode(&wire.Follow{Client: clientBase, Life: 1, LetGo: answered}))
+		n.arrive(wire.ClientID(clientBase).Principal(), wire.Encode(&wire.Renew{Client: clientBase, Life: 1, Number: answered + 1}))
 	}
 	before := n.driver.Info().Executed
 	recalls := func(e event) bool {

@@ -229,5 +229,5 @@ func (l *liar) invent() {
 	m := wire.NewRequest(id, 0, 1, 0, 0, l.w.scenario.Rogue(l.rng))
 	m.Auth = make([]wire.MAC, l.w.plan.n)
 	m.Auth[n.id], _ = n.keys.RequestMAC(id, n.id, m.Digest())
-	n.driver.Receive(must(n.verifier.Verify(clientPrincipal(id), wire.Encode(m))))
+	n.driver.Receive(must(n.verifier.Verify(id.Principal(), wire.Encode(m))))
 }

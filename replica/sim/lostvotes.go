@@ -70,7 +70,7 @@ func (t *traitor) returnCookie(m *wire.Prepare) {
 			r.Bodies = append(r.Bodies, q.Body())
 		}
 	}
-	t.emit(replicaPrincipal(m.Replica), wire.Encode(r), t.rng.Int64N(300*millisecond))
+	t.emit(m.Replica.Principal(), wire.Encode(r), t.rng.Int64N(300*millisecond))
 }
 
 // remind delivers a REMIND, and checks that it restores only a vote that the replica has cast.

@@ -159,13 +159,13 @@ func (t *traitor) emit(to wire.Principal, frame []byte, delay int64) {
 	if t.has[replaying] && len(t.old) < 200 {
 		t.old = append(t.old, frame)
 	}
-	t.n.w.net.send(replicaPrincipal(t.n.id), to, frame, delay)
+	t.n.w.net.send(t.n.id.Principal(), to, frame, delay)
 }
 
 // say sends a message that the traitor made up.
 func (t *traitor) say(to wire.ReplicaID, m wire.Message) {
 	if !t.has[mute] {
-		t.emit(replicaPrincipal(to), t.seal(m), 0)
+		t.emit(to.Principal(), t.seal(m), 0)
 	}
 }
 
@@ -173,7 +173,7 @@ func (t *traitor) sayAll(m wire.Message) {
 	frame := t.seal(m)
 	for i := range t.n.w.plan.n {
 		if to := wire.ReplicaID(i); to != t.n.id && !t.has[mute] {
-			t.emit(replicaPrincipal(to), frame, 0)
+			t.emit(to.Principal(), frame, 0)
 		}
 	}
 }
@@ -186,7 +186,7 @@ func (t *traitor) tick() {
 	k := wire.Seq(w.plan.core.CheckpointInterval)
 	info := t.n.driver.Info()
 	if t.does(replaying, 8) && len(t.old) > 0 {
-		t.emit(replicaPrincipal(t.someone()), t.old[t.rng.IntN(len(t.old))], 0)
+		t.emit(t.someone().Principal(), t.old[t.rng.IntN(len(t.old))], 0)
 	}
 	if t.does(earlyViewChanges, 60) {
 		t.sayAll(&wire.ViewChange{View: info.View + 1 + wire.View(t.rng.IntN(3)), Stable: info.Low, Checkpoints: []wire.CheckpointRef{info.Stable}, Replica: t.n.id})
@@ -257,7 +257,7 @@ func (t *traitor) void(info pbft.Info) {
 
 // impersonate sends votes in another replica's name.
 func (t *traitor) impersonate(info pbft.Info) {
-	victim, to := t.someone(), replicaPrincipal(t.someone())
+	victim, to := t.someone(), t.someone().Principal()
 	seq := info.Low + 1 + wire.Seq(t.rng.IntN(int(info.High-info.Low)))
 	d := t.n.w.plot.lie(seq)
 	for _, m := range []wire.Message{

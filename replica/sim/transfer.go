@@ -35,7 +35,7 @@ func (n *node) Fetch(e pbft.FetchState) {
 	n.stopTransfer()
 	t, service := &restoring{e: e}, n.service
 	t.Fetcher = transfer.NewFetcher(e.Root, e.Sources, n.disk.cache, func(to wire.ReplicaID, digests []wire.Digest) {
-		n.Send(replicaPrincipal(to), &wire.Fetch{Replica: n.id, Root: e.Root, Digests: transfer.WithPlaces(digests, service.Place)})
+		n.Send(to.Principal(), &wire.Fetch{Replica: n.id, Root: e.Root, Digests: transfer.WithPlaces(digests, service.Place)})
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	t.cancel = cancel
@@ -115,6 +115,6 @@ func (n *node) deliver(m wire.Message) {
 
 // serve answers a peer's FETCH.
 func (n *node) serve(m *wire.Fetch) {
-	to := replicaPrincipal(m.Replica)
+	to := m.Replica.Principal()
 	n.Send(to, n.driver.States().Answer(n.id, to, m.Root, m.Digests, n.clock()))
 }

@@ -167,7 +167,7 @@ func (u *user) noteReply(from wire.Principal, frame []byte) {
 
 // lost tells the client that a replica has stopped.
 func (u *user) lost(r wire.ReplicaID) {
-	u.calls.Lost(replicaPrincipal(r))
+	u.calls.Lost(r.Principal())
 	u.wake()
 }
 

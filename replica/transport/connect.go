@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/resolve"
 )
 
@@ -51,16 +52,8 @@ func (t *Transport) dialForever(p *peer) {
 			t.cfg.Log.Warn("no connection to peer, retrying", "self", t.cfg.Self, "peer", p.principal, "addr", p.addr, "err", err)
 		}
 		// Half of the delay is random, so that peers do not all reconnect to a restarted replica at once.
-		t.pause(wait/2 + rand.N(wait/2+1))
+		ctxtime.Sleep(t.ctx, wait/2+rand.N(wait/2+1))
 		wait = min(2*wait, t.retryMax(time.Since(began)))
-	}
-}
-
-// pause waits, unless the transport is closed first.
-func (t *Transport) pause(d time.Duration) {
-	select {
-	case <-t.ctx.Done():
-	case <-time.After(d):
 	}
 }
 
@@ -180,7 +173,7 @@ func (t *Transport) accept() {
 		// Usually the process is out of file descriptors, and some will be freed.
 		failures++
 		t.cfg.Log.Error("cannot accept connections", "self", t.cfg.Self, "addr", t.cfg.Listener.Addr(), "err", err, "failures", failures)
-		t.pause(min(time.Duration(failures)*10*time.Millisecond, time.Second))
+		ctxtime.Sleep(t.ctx, min(time.Duration(failures)*10*time.Millisecond, time.Second))
 	}
 }
 

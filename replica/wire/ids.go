@@ -41,6 +41,12 @@ type Principal struct {
 	ID   uint32
 }
 
+// Principal returns the replica as the end of a link, or as a signer.
+func (id ReplicaID) Principal() Principal { return Principal{Role: RoleReplica, ID: uint32(id)} }
+
+// Principal returns the client as the end of a link, or as a signer.
+func (id ClientID) Principal() Principal { return Principal{Role: RoleClient, ID: uint32(id)} }
+
 // String returns "replica 2" or "client 100".
 func (p Principal) String() string {
 	switch p.Role {

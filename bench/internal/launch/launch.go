@@ -18,6 +18,7 @@ import (
 
 	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/base/child"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/cluster/sizing"
 	"bfsd/replica/config"
@@ -142,12 +143,10 @@ func Await(ctx context.Context, timeout time.Duration, what string, holds func(c
 
 // Sleep waits until the time is over, or fails when ctx ends.
 func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
+	if !ctxtime.Sleep(ctx, d) {
 		return context.Cause(ctx)
 	}
+	return nil
 }
 
 // Uncache takes the files below a directory out of the kernel's cache.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/server/statuspage"
@@ -64,9 +65,7 @@ func (o *Observer) Settled(ctx context.Context, timeout time.Duration) (*config.
 		if report.Verdict.Serves() || !mayPass || time.Now().After(deadline) {
 			return cluster, report
 		}
-		select {
-		case <-time.After(waitPoll):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, waitPoll) {
 			return cluster, report
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // ExpectAbsence returns a log without the warning that a replica cannot be reached. An operator who
 // replaces that replica knows it, and the command itself reports on the successor.
 func ExpectAbsence(log *slog.Logger, id wire.ReplicaID) *slog.Logger {
-	return slog.New(absenceFilter{log.Handler(), wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}})
+	return slog.New(absenceFilter{log.Handler(), id.Principal()})
 }
 
 // absenceFilter drops the transport's warnings that it has no connection to one peer.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/resolve"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
@@ -47,10 +48,8 @@ func (r *run) await(look func() (lacks, error)) error {
 			r.Tell("waiting: " + text)
 			tellAt, told = time.Now().Add(tellEvery), text
 		}
-		select {
-		case <-r.ctx.Done():
+		if !ctxtime.Sleep(r.ctx, min(pollMin+time.Since(began)/10, pollMax)) {
 			return r.ctx.Err()
-		case <-time.After(min(pollMin+time.Since(began)/10, pollMax)):
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
@@ -102,10 +103,8 @@ func (s *sharedKey) offer(ctx context.Context, connection group, keyFile string)
 
 func (o *Operator) retakeKey(ctx context.Context) (unlock func(), err error) {
 	for {
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, keyPause) {
 			return nil, ctx.Err()
-		case <-time.After(keyPause):
 		}
 		unlock, err = lockKey(ctx, o.keyFile, o.options.Timeout)
 		if !errors.Is(err, clusterdir.ErrKeyBusy) {

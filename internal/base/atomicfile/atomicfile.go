@@ -1,6 +1,4 @@
 // Package atomicfile writes small files atomically: a crash leaves the old file or the new one.
-//
-// It writes key files (package auth) and cluster.toml (package config), and does not interpret them.
 package atomicfile
 
 import (
@@ -21,7 +19,7 @@ func Replace(path string, data []byte, perm fs.FileMode) error {
 	if err := os.Rename(tmp, path); err != nil {
 		return errors.Join(fmt.Errorf("replacing %s: %w", path, err), os.Remove(tmp))
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
 // Create is Replace for a file that must not exist: if it does, the error is fs.ErrExist and the file is untouched. It
@@ -37,7 +35,7 @@ func Create(path string, data []byte, perm fs.FileMode) error {
 	if err := os.Remove(tmp); err != nil {
 		return fmt.Errorf("creating %s: removing its temporary name: %w", path, err)
 	}
-	return syncDir(filepath.Dir(path))
+	return SyncDir(filepath.Dir(path))
 }
 
 // writeTemp writes and syncs data to a new file beside path. os.CreateTemp opens it with mode 0600, so that other users
@@ -65,7 +63,8 @@ func writeTemp(path string, data []byte, perm fs.FileMode) (name string, err err
 	return f.Name(), f.Close()
 }
 
-func syncDir(dir string) error {
+// SyncDir makes a directory's names durable.
+func SyncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return fmt.Errorf("syncing directory %s: %w", dir, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/client"
 )
 
@@ -20,10 +21,8 @@ func AwaitRival(ctx context.Context, front *client.Client) bool {
 		if refused > front.Cluster().F() {
 			return true
 		}
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, 250*time.Millisecond) {
 			return false
-		case <-time.After(250 * time.Millisecond):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/epoch"
 )
 
@@ -81,9 +82,7 @@ func (t *throttle) wait(ctx context.Context, ino uint64, bytes int) error {
 		if rate == 0 {
 			break
 		}
-		select {
-		case <-time.After(time.Duration(min(bytes, throttleSlice)) * time.Second / time.Duration(rate)):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, time.Duration(min(bytes, throttleSlice))*time.Second/time.Duration(rate)) {
 			return ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/hole"
 	"bfsd/replica/auth"
 )
@@ -78,7 +79,7 @@ func (g *OwnGenesis) Consume() (fs.File, error) {
 	if err := os.Rename(g.Path, g.Path+LoadingSuffix); err != nil {
 		return nil, err
 	}
-	return consumedFile{g}, g.syncName()
+	return consumedFile{g}, atomicfile.SyncDir(filepath.Dir(g.Path))
 }
 
 // Remove deletes a consumed file for good. The store must have its state durably.
@@ -89,7 +90,7 @@ func (g *OwnGenesis) Remove() error {
 	if err := os.Remove(g.Path + LoadingSuffix); err != nil {
 		return fmt.Errorf("deleting the loaded genesis file: %w", err)
 	}
-	return g.syncName()
+	return atomicfile.SyncDir(filepath.Dir(g.Path))
 }
 
 // Release drops the lock.
@@ -97,15 +98,6 @@ func (g *OwnGenesis) Release() {
 	if g.file != nil {
 		g.file.Close()
 	}
-}
-
-func (g *OwnGenesis) syncName() error {
-	dir, err := os.Open(filepath.Dir(g.Path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
 }
 
 // consumedFile frees what it has read. Close keeps the lock, which must last until Remove.

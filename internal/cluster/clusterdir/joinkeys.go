@@ -23,7 +23,7 @@ func WriteJoinKey(path string, cluster auth.ClusterID, passphrase []byte) (auth.
 		return auth.PublicKey{}, fmt.Errorf("making the directory of a join key: %w", err)
 	}
 	key := auth.GenerateKey()
-	who := wire.Principal{Role: wire.RoleClient, ID: uint32(epoch.Joiner(key.Public()).ID)}
+	who := epoch.Joiner(key.Public()).ID.Principal()
 	return key.Public(), auth.WriteKeyFile(path, auth.Identity{Cluster: cluster, Principal: who, Key: key}, passphrase)
 }
 

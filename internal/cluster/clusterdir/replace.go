@@ -131,6 +131,6 @@ func ReplaceClient(ctx context.Context, dir string, id wire.ClientID, passphrase
 			return nil, nil, err
 		}
 	}
-	who := wire.Principal{Role: wire.RoleClient, ID: uint32(id)}
+	who := id.Principal()
 	return cluster, client, Rekey(cluster, path, who, &client.Key, Client(dir, client), passphrase)
 }

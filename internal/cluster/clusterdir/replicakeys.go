@@ -115,11 +115,11 @@ func (k *ReplicaKeys) read(key *storedKey, cluster *config.Cluster, passphraseFi
 }
 
 func (s *storedKey) joins() bool {
-	return s.identity.Principal == wire.Principal{Role: wire.RoleClient, ID: uint32(epoch.Joiner(s.public).ID)}
+	return s.identity.Principal == epoch.Joiner(s.public).ID.Principal()
 }
 
 func (k *ReplicaKeys) principal() wire.Principal {
-	return wire.Principal{Role: wire.RoleReplica, ID: uint32(k.id)}
+	return k.id.Principal()
 }
 
 // path adds the cluster's id to a name: a cluster that is made from a backup may get the directory.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/internal/base/quorum"
 	"bfsd/internal/base/terminal"
 	"bfsd/replica/observe"
 )
@@ -67,8 +68,7 @@ func (g group) reached(number func(*observe.Status) uint64) uint64 {
 			all[id] = number(s)
 		}
 	}
-	slices.Sort(all)
-	return all[len(all)-1-g.f]
+	return quorum.Reached(all, g.f)
 }
 
 // gateways lists the gateways that meet a condition according to f+1 members.

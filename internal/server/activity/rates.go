@@ -3,6 +3,8 @@ package activity
 import (
 	"cmp"
 	"slices"
+
+	"bfsd/internal/base/quorum"
 )
 
 // Caller is a machine behind a front end. A faulty front end may give its machines any name.
@@ -96,8 +98,7 @@ func reached(f int, claims []Counts) (counts Counts) {
 		for i := range claims {
 			values[i] = *claims[i].fields()[k]
 		}
-		slices.Sort(values)
-		*field = values[len(values)-1-f]
+		*field = quorum.Reached(values, f)
 	}
 	return counts
 }

@@ -14,9 +14,9 @@ import (
 )
 
 func TestRefusalsHaveTheirReasons(t *testing.T) {
-	log := denials.Attach(slog.New(slog.DiscardHandler))
+	log := slog.New(slog.DiscardHandler)
 	oneGroup := func(context.Context, uint32) ([]uint32, error) { return []uint32{100}, nil }
-	g := Policy{}.newGuard(t.Context(), "", oneGroup, log)
+	g := Policy{}.newGuard(t.Context(), "", oneGroup, log, denials.New(log))
 	from := netip.MustParseAddrPort("192.0.2.1:1024")
 	refusal, found := errors.AsType[*denials.Error](g.checkPort(from))
 	if !found || refusal.Reason != denials.Port || !strings.Contains(refusal.Why, "--no-reserved-ports") {
@@ -26,7 +26,7 @@ func TestRefusalsHaveTheirReasons(t *testing.T) {
 		_, err := g.confineTo(1000, from.Addr())(t.Context(), rpc.Credential{Flavor: rpc.AuthSys, UID: claimed})
 		kit.Must(t, err)
 	}
-	if n := denials.Of(log).Count(denials.LocalUser); n != 1 {
+	if n := g.denials.Count(denials.LocalUser); n != 1 {
 		t.Errorf("%d calls count, want the one that names another user", n)
 	}
 }

@@ -51,15 +51,15 @@ type guard struct {
 
 // Guard returns the guard of a front end that listens in a network namespace. Its look-ups of
 // groups end with ctx.
-func (p Policy) Guard(ctx context.Context, space listen.Space, log *slog.Logger) rpc.Guard {
+func (p Policy) Guard(ctx context.Context, space listen.Space, log *slog.Logger, denied *denials.Log) rpc.Guard {
 	lookUp, err := groups.Machine()
 	if err != nil { // as in the container image, which has no accounts either
 		lookUp = func(context.Context, uint32) ([]uint32, error) { return nil, err }
 	}
-	return p.newGuard(ctx, space, lookUp, log).admit
+	return p.newGuard(ctx, space, lookUp, log, denied).admit
 }
 
-func (p Policy) newGuard(ctx context.Context, space listen.Space, lookUp groups.LookUp, log *slog.Logger) *guard {
+func (p Policy) newGuard(ctx context.Context, space listen.Space, lookUp groups.LookUp, log *slog.Logger, denied *denials.Log) *guard {
 	return &guard{
 		Policy: p,
 		spaces: slices.Compact([]listen.Space{space, ""}),
@@ -67,7 +67,7 @@ func (p Policy) newGuard(ctx context.Context, space listen.Space, lookUp groups.
 		log:    log,
 		scans:  make(chan struct{}, runtime.GOMAXPROCS(0)),
 
-		denials: denials.Of(log),
+		denials: denied,
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"bfsd/internal/test/netns"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
+	"bfsd/nfs/denials"
 	"bfsd/nfs/rpc"
 )
 
@@ -99,7 +100,7 @@ func connect(t *testing.T, network string, server, client *netns.Namespace, uid 
 // expect asks a guard in a namespace as whom a call acts that names root.
 func expect(t *testing.T, n *netns.Namespace, p Policy, space listen.Space, s sender, want int) {
 	t.Helper()
-	g := p.newGuard(t.Context(), space, accounts, slog.New(slog.DiscardHandler))
+	g := p.newGuard(t.Context(), space, accounts, slog.New(slog.DiscardHandler), denials.New(slog.New(slog.DiscardHandler)))
 	var confine rpc.Confine
 	refusal := n.Do(func() (err error) {
 		confine, err = g.admit(s.from, s.to, s.conn)
@@ -269,7 +270,7 @@ func TestADatagramGetsNoRightsFromAnotherSocket(t *testing.T) {
 func TestAReservedPortNeedsNoScan(t *testing.T) {
 	here, _ := machines(t)
 	s, _ := connect(t, "tcp", here, here, 0, "127.0.0.1:700", "127.0.0.1")
-	g := Policy{}.newGuard(t.Context(), listen.Space(here.Path()), accounts, slog.New(slog.DiscardHandler))
+	g := Policy{}.newGuard(t.Context(), listen.Space(here.Path()), accounts, slog.New(slog.DiscardHandler), denials.New(slog.New(slog.DiscardHandler)))
 	close(g.scans) // a scan would panic
 	confine, err := g.admit(s.from, s.to, s.conn)
 	if confine != nil || err != nil {
@@ -287,7 +288,7 @@ func TestAGuardWithoutDescriptorsDecidesNothing(t *testing.T) {
 	var limit syscall.Rlimit
 	kit.Must(t, syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
 	for s, p := range map[sender]Policy{mount: {}, program: {}, datagram: {}, remote: {TrustLocalUsers: true}} {
-		g := p.newGuard(t.Context(), "", accounts, slog.New(slog.DiscardHandler))
+		g := p.newGuard(t.Context(), "", accounts, slog.New(slog.DiscardHandler), denials.New(slog.New(slog.DiscardHandler)))
 		var refusal error
 		kit.Must(t, here.Do(func() error {
 			err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Max: limit.Max})
@@ -304,7 +305,7 @@ func TestAGuardWithoutDescriptorsDecidesNothing(t *testing.T) {
 func printRights(t *testing.T) {
 	nc, err := net.FileConn(os.NewFile(3, "connection"))
 	kit.Must(t, err)
-	g := Policy{}.newGuard(t.Context(), "", accounts, slog.Default())
+	g := Policy{}.newGuard(t.Context(), "", accounts, slog.Default(), denials.New(slog.Default()))
 	confine, err := g.admit(netip.MustParseAddrPort(nc.RemoteAddr().String()), netip.MustParseAddrPort(nc.LocalAddr().String()), nc)
 	kit.Must(t, err)
 	cred := rpc.Credential{Flavor: rpc.AuthSys}

@@ -79,8 +79,8 @@ func TestAnUnknownChoiceCountsAsNone(t *testing.T) {
 
 func root(t *testing.T, s *Service) fsop.Handle {
 	t.Helper()
-	reply, _ := s.Query(1, fsop.EncodeOp(&fsop.Op{Args: &fsop.Resolve{Path: "/"}}), true, nil)
-	r, err := fsop.DecodeResult(fsop.KindResolve, reply.Bytes)
+	reply := s.read(1, &fsop.Resolve{Path: "/"})
+	r, err := fsop.DecodeResult(fsop.KindResolve, reply)
 	if err != nil {
 		t.Fatal(err)
 	}

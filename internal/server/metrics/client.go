@@ -31,7 +31,7 @@ func Client(c *client.Client) prometheus.Collector {
 			for outcome, n := range map[string]uint64{"matched": r.Matched, "mismatched": r.Contradicted, "read_differed": r.ReadsDiffered, "invalid": r.FaultyReplies, "unasked": r.Unasked} {
 				out <- prometheus.MustNewConstMetric(clientReplies, prometheus.CounterValue, float64(n), id, outcome)
 			}
-			up := oneIf[c.Transport().Connected(wire.Principal{Role: wire.RoleReplica, ID: uint32(i)})]
+			up := oneIf[c.Transport().Connected(wire.ReplicaID(i).Principal())]
 			out <- prometheus.MustNewConstMetric(clientLinks, prometheus.GaugeValue, up, id)
 		}
 	}}

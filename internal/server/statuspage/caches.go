@@ -2,7 +2,8 @@ package statuspage
 
 import (
 	"cmp"
-	"slices"
+
+	"bfsd/internal/base/quorum"
 )
 
 // addCaches adds to each gateway what the replicas say of its cache.
@@ -28,12 +29,10 @@ func addCaches(gateways []Gateway, f int, answers []answer) {
 	}
 }
 
-// reached returns the highest value that more than f replicas reach; nil if fewer have told one. Of
-// 2f+1 values or more, it lies between two of correct replicas.
+// reached is quorum.Reached, but nil if too few replicas have told a value.
 func reached[T cmp.Ordered](said []T, f int) *T {
 	if len(said) <= f {
 		return nil
 	}
-	slices.Sort(said)
-	return &said[len(said)-1-f]
+	return new(quorum.Reached(said, f))
 }

@@ -65,7 +65,7 @@ func (h *History) Keeper(number int) *follow.Keeper {
 // Replica returns a replica's keyring in an epoch. It is safe on any goroutine.
 func (h *History) Replica(in *config.Cluster, id int) *auth.Keyring {
 	key, _ := h.private.Load(in.Replicas[id].Key)
-	keys, err := in.Keyring(auth.Identity{Cluster: in.ID, Principal: wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}, Key: key.(*auth.PrivateKey)})
+	keys, err := in.Keyring(auth.Identity{Cluster: in.ID, Principal: wire.ReplicaID(id).Principal(), Key: key.(*auth.PrivateKey)})
 	h.Must(err)
 	return keys
 }

@@ -64,7 +64,7 @@ func (a *Attack) Run(t testing.TB, rng *rand.Rand) (stop func()) {
 	t.Cleanup(stop)
 	var backups []wire.Principal
 	for _, r := range cluster.Replicas {
-		if p := (wire.Principal{Role: wire.RoleReplica, ID: uint32(r.ID)}); p != self {
+		if p := r.ID.Principal(); p != self {
 			a.Until(fmt.Sprint("a link to ", p), func() bool { return links.Connected(p) })
 			backups = append(backups, p)
 		}

@@ -124,12 +124,7 @@ func store(path string, chain *epoch.Chain) error {
 
 // syncName takes the last step of another process's write, which may have been killed before it.
 func syncName(path string) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
 // lockTimeout bounds the wait for another writer, which may be stopped.

@@ -44,12 +44,8 @@ func (k *Keeper) Watch(ctx context.Context, dial transport.Dial, links *transpor
 	<-ctx.Done()
 }
 
-func principal(id wire.ReplicaID) wire.Principal {
-	return wire.Principal{Role: wire.RoleReplica, ID: uint32(id)}
-}
-
 func (k *Keeper) watchReplica(ctx context.Context, dial transport.Dial, links *transport.Transport, r *config.Replica) {
-	p := principal(r.ID)
+	p := r.ID.Principal()
 	due, pause := time.After(linkTime), askMin
 	heard := false // if so, it has none of the links that are still Missing
 	for await(ctx, due, links.Left(p)) {
@@ -73,7 +69,7 @@ func (k *Keeper) watchFormer(ctx context.Context, dial transport.Dial, links *tr
 	for pause := askMax; await(ctx, time.After(pause), nil); pause = askSeldom {
 		now, linked := k.Chain().Cluster(), 0
 		for id := range wire.ReplicaID(now.N()) {
-			if p := principal(id); p == links.Self() || links.Connected(p) {
+			if p := id.Principal(); p == links.Self() || links.Connected(p) {
 				linked++
 			}
 		}

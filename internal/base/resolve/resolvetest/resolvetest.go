@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"bfsd/internal/base/ctxtime"
 	"bfsd/internal/base/resolve"
 )
 
@@ -14,12 +15,10 @@ import (
 // parallel with others.
 func Slow(t testing.TB, delay time.Duration) {
 	t.Cleanup(resolve.Substitute(func(ctx context.Context, _ string) ([]net.IPAddr, error) {
-		select {
-		case <-time.After(delay):
-			return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, nil
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, delay) {
 			return nil, ctx.Err()
 		}
+		return []net.IPAddr{{IP: net.IPv4(127, 0, 0, 1)}}, nil
 	}))
 }
 

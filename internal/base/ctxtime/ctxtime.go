@@ -1,0 +1,17 @@
+// Package ctxtime waits for a time, unless a context ends first.
+package ctxtime
+
+import (
+	"context"
+	"time"
+)
+
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
