@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 )
@@ -46,9 +47,11 @@ func TestABootThatHangsIsGivenUp(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	n := newUserModeNetwork(t)
-	_, err := n.StartGuest(t.Context(), GuestOptions{Kind: UML, MemoryMiB: 256, BootTimeout: 20 * time.Millisecond})
+	// The kernel waits for a day before it mounts its root. One that is only slow may answer in time, or end before the report.
+	hang := func(kernel *exec.Cmd) { kernel.Args = append(kernel.Args, "rootdelay=86400") }
+	_, err := n.StartGuest(t.Context(), GuestOptions{Kind: UML, MemoryMiB: 256, BootTimeout: 20 * time.Millisecond, Wrap: hang})
 	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("a guest with 20 ms to boot: %v; want that it takes too long", err)
+		t.Fatalf("a guest whose boot hangs: %v; want that it takes too long", err)
 	}
 	if boots := len(n.guests); boots != bootsMax || !strings.Contains(err.Error(), "its processes") {
 		t.Errorf("%d boots, want %d; the last ended with: %v", boots, bootsMax, err)
@@ -60,6 +63,24 @@ func TestABootThatHangsIsGivenUp(t *testing.T) {
 	if _, err := g.Exec(t.Context(), Job{Args: []string{"true"}}, nil, nil); err != nil {
 		t.Error(err)
 	}
+}
+
+// An agent that is refused ends its guest, and the report would have no processes to show.
+func TestALateGuestIsNotRefusedWhileItIsReported(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(t)
+	g := startGuest(t, n, GuestOptions{Kind: Native})
+	listener, err := n.Listen(t.Context(), Address+":0")
+	kit.Must(t, err)
+	defer listener.Close()
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	if err := g.accept(expired, listener); !errors.Is(err, ErrFrozen) {
+		t.Fatalf("no agent has connected: %v; want that the guest froze", err)
+	}
+	late, err := n.Dial(t.Context(), listener.Addr().String())
+	kit.Must(t, err)
+	late.Close()
 }
 
 // A lost timer interrupt, which happens now and then, delays a guest only briefly.

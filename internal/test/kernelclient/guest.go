@@ -298,7 +298,8 @@ func (g *Guest) wait() {
 
 // accept waits for the agent's connection.
 func (g *Guest) accept(ctx context.Context, listener net.Listener) error {
-	giveUp := func() { listener.Close() }
+	// The listener stays open: a late agent that is refused would end the guest before its processes are described.
+	giveUp := func() { _ = listener.(*net.TCPListener).SetDeadline(time.Now()) } // fails only if it is closed
 	defer context.AfterFunc(ctx, giveUp)()
 	defer context.AfterFunc(g.life, giveUp)()
 	conn, err := listener.Accept()
