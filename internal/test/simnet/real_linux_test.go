@@ -1,10 +1,14 @@
 package simnet
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/netip"
+	"os"
+	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,7 +49,9 @@ func TestTheModelMatchesRealLinks(t *testing.T) {
 		overflows int // packets between the losses that a full queue causes; 0: it never fills
 	}{
 		{"thin", netlab.Uplink{Rate: megabit, Delay: 10 * ms, Queue: 200 * ms}, 200},
-		{"long", netlab.Uplink{Rate: 20 * megabit, Delay: 50 * ms, Queue: 100 * ms}, 5000},
+		// After its slow start, CUBIC needs longer than this transfer to fill such a queue again, so
+		// the link loses a packet itself. It loses only one, as the model has no congestion control.
+		{"long", netlab.Uplink{Rate: 20 * megabit, Delay: 50 * ms, Queue: 100 * ms, LoseEvery: 10000}, 0},
 		{"lossy", netlab.Uplink{Rate: megabit, Delay: 40 * ms, Queue: 50 * ms, LoseEvery: 100}, 0},
 	} {
 		t.Run(k.name, func(t *testing.T) {
@@ -110,6 +116,7 @@ func overRealLink(t *testing.T, link netlab.Uplink, size int) transfer {
 	defer server.Close()
 	socket, err := client.(*net.TCPConn).SyscallConn()
 	kit.Must(t, err)
+	defer runInRealTime(t)()
 	return observe(t, client, server, size, func() counters {
 		var info *unix.TCPInfo
 		ask := func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) }
@@ -117,6 +124,47 @@ func overRealLink(t *testing.T, link netlab.Uplink, size int) transfer {
 		kit.Must(t, err)
 		return counters{info.Bytes_acked, uint64(info.Delivered), time.Duration(info.Min_rtt) * time.Microsecond}
 	})
+}
+
+// runInRealTime lets this process run before all ordinary ones, until undo. The link's delay is a
+// thread of this process. While that waits for a processor the link stands still. Then its frames
+// come in bursts, and CUBIC takes the longer round trips and the losses for congestion.
+func runInRealTime(t *testing.T) (undo func()) {
+	before, err := unix.SchedGetAttr(0, 0)
+	kit.Must(t, err)
+	err = scheduleThreads(&unix.SchedAttr{Policy: unix.SCHED_RR, Priority: 1})
+	if errors.Is(err, unix.EPERM) {
+		t.Log("no permission to run in real time: a busy machine will disturb the link")
+		return func() {}
+	}
+	kit.Must(t, err)
+	return func() { kit.Must(t, scheduleThreads(before)) }
+}
+
+// scheduleThreads sets the policy of all threads of this process. Later ones inherit it.
+func scheduleThreads(policy *unix.SchedAttr) error {
+	done := map[string]bool{}
+	for { // a thread may start another one before it has the policy
+		threads, err := os.ReadDir("/proc/self/task")
+		if err != nil {
+			return err
+		}
+		threads = slices.DeleteFunc(threads, func(thread os.DirEntry) bool { return done[thread.Name()] })
+		if len(threads) == 0 {
+			return nil
+		}
+		for _, thread := range threads {
+			id, err := strconv.Atoi(thread.Name())
+			if err != nil {
+				return err
+			}
+			err = unix.SchedSetAttr(id, policy, 0)
+			if err != nil && !errors.Is(err, unix.ESRCH) { // ESRCH: the thread has ended
+				return err
+			}
+			done[thread.Name()] = true
+		}
+	}
 }
 
 // observe sends some bytes, and reads the sender's counters until they have arrived.
