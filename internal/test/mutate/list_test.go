@@ -34,18 +34,34 @@ func TestDeliberateBugsStillApply(t *testing.T) {
 	}
 }
 
+// compiledPackages returns the file of export data and the names of the source files of each
+// package that the product needs, by import path.
+func compiledPackages(t *testing.T) (exports map[string]string, names map[string][]string) {
+	t.Helper()
+	flags, err := exec.Command("go", "env", "GOFLAGS").Output()
+	kit.Must(t, err)
+	const format = `{{.ImportPath}}	{{.Export}}	{{join .GoFiles "\t"}}`
+	list := exec.Command("go", "list", "-export", "-deps", "-f", format, "./cmd/bfsd", "./files")
+	// The default, -pgo=auto, compiles bfsd's packages anew and lists them as "fmt [bfsd/cmd/bfsd]".
+	// A profile that GOFLAGS names comes later and wins: it holds for all packages, and keeps their names.
+	list.Env = append(os.Environ(), "GOFLAGS=-pgo=off "+strings.TrimSpace(string(flags)))
+	listing, err := list.Output()
+	kit.Must(t, err)
+	exports = map[string]string{}
+	names = map[string][]string{}
+	for line := range strings.Lines(string(listing)) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		exports[fields[0]] = fields[1]
+		names[fields[0]] = fields[2:]
+	}
+	return exports, names
+}
+
 // One bug that does not compile stops make hours/mutations. A check of the types costs far less than a build.
 func TestDeliberateBugsStillCompile(t *testing.T) {
 	tier.Check(t)
 	bugs := listedBugs(t)
-	const format = `{{.ImportPath}}	{{.Export}}	{{join .GoFiles "\t"}}`
-	listing, err := exec.Command("go", "list", "-export", "-deps", "-f", format, "./cmd/bfsd", "./files").Output()
-	kit.Must(t, err)
-	exports, names := map[string]string{}, map[string][]string{}
-	for line := range strings.Lines(string(listing)) {
-		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		exports[fields[0]], names[fields[0]] = fields[1], fields[2:]
-	}
+	exports, names := compiledPackages(t)
 	positions := token.NewFileSet()
 	config := types.Config{
 		Importer: importer.ForCompiler(positions, "gc", func(path string) (io.ReadCloser, error) { return os.Open(exports[path]) }),
