@@ -97,11 +97,11 @@ func (s *sender) emitAll(m auth.Verified) {
 			late := cmp.Or(s.faulty.late, s.cluster.Tunables.ViewChangeTimeout()*4/5)
 			time.AfterFunc(late, func() { s.send(peer, m.Raw()) })
 		case lie != nil:
-			sealed, err := s.verifier.Sign(lie)
+			signed, err := s.verifier.Sign(lie)
 			if err != nil {
 				panic(fmt.Sprintf("replica: sealing a lie: %v", err))
 			}
-			s.out.Frame(peer, sealed.Raw())
+			s.out.Frame(peer, signed.Raw())
 		default:
 			s.out.Frame(peer, m.Raw())
 		}

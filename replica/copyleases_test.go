@@ -32,19 +32,19 @@ func (s *duringCopy) Restore(root wire.Digest, fetch transfer.Fetch, kept func(u
 	return err
 }
 
-// A gateway that answers reads from its copy crashes, and another client changes something. The replicas keep that to themselves until
-// their promises have ended. A copy of the state may show it, so it ends no earlier.
-func TestACopyShowsNothingBeforeClientsThatFollowHaveLetGo(t *testing.T) {
+// A gateway that answers reads from its cache crashes, and another client changes something. The replicas keep that to themselves until
+// their leases have ended. A copy of the state may show it, so it ends no earlier.
+func TestACopyShowsNothingBeforeLeaseHoldersHaveLetGo(t *testing.T) {
 	world.Run(t, LeasedToys(), func(t *testing.T, w *world.World) {
-		follower, writer := w.Client("user"), w.Client("writer")
-		invoke(t, follower, "first", false)
+		holder, writer := w.Client("user"), w.Client("writer")
+		invoke(t, holder, "first", false)
 		keys := w.Keyring(w.Identity("backup"))
 		var crashed time.Time
 		var writing sync.WaitGroup
 		defer writing.Wait()
 		change := func() {
-			w.Until("leases", follower.Leases().Renew)
-			follower.Close()
+			w.Until("leases", holder.Leases().Renew)
+			holder.Close()
 			crashed = time.Now()
 			before := w.Replicas[3].Node().Info().Executed
 			writing.Go(func() { invoke(t, writer, "second", false) })
@@ -63,8 +63,8 @@ func TestACopyShowsNothingBeforeClientsThatFollowHaveLetGo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if waited := time.Since(crashed); waited < lease.Term/2 { // it asked for the last promise a little earlier
-			t.Errorf("the copy was complete %v after the crash; promises last %v", waited, lease.Term)
+		if waited := time.Since(crashed); waited < lease.Term/2 { // it asked for the last lease a little earlier
+			t.Errorf("the copy was complete %v after the crash; leases last %v", waited, lease.Term)
 		}
 	})
 }
@@ -82,7 +82,7 @@ func TestARestartedReplicaReportsThatItsRepliesWait(t *testing.T) {
 			return err == nil && s.Active && !s.Muted
 		})
 		if took := time.Since(stopped); took < lease.Term {
-			t.Errorf("%v after its stop it claims to reply, but its promises last for %v", took, lease.Term)
+			t.Errorf("%v after its stop it claims to reply, but its leases last for %v", took, lease.Term)
 		}
 	})
 }

@@ -25,135 +25,135 @@ const stallMin = int64(10 * time.Millisecond)
 
 // now reads the clock. After a long time without a call the replica has stalled, and clients' answers
 // have waited for it.
-func (f *leases) now() int64 {
-	now := f.driver.machine.Now()
-	f.grantor.Stalled(f.ran+stallMin, now)
-	f.ran = now
+func (l *leases) now() int64 {
+	now := l.driver.machine.Now()
+	l.grantor.Stalled(l.ran+stallMin, now)
+	l.ran = now
 	return now
 }
 
 // begin is called before the log is executed. An earlier process with this replica's key may have given leases until
 // the machine's time 0, so the time that opening the store took counts toward their end.
-func (f *leases) begin() {
-	f.grantor = lease.NewGrantor(int64(f.term), 0, f.name, func(to wire.ClientID, m wire.Message) {
+func (l *leases) begin() {
+	l.grantor = lease.NewGrantor(int64(l.term), 0, l.name, func(to wire.ClientID, m wire.Message) {
 		switch m := m.(type) {
 		case *wire.Promise:
-			m.Replica = f.driver.self
+			m.Replica = l.driver.self
 		case *wire.Lease:
-			m.Replica = f.driver.self
+			m.Replica = l.driver.self
 		case *wire.Trim:
-			m.Replica = f.driver.self
+			m.Replica = l.driver.self
 		}
-		f.driver.machine.Send(to.Principal(), m)
+		l.driver.machine.Send(to.Principal(), m)
 	})
 }
 
 // executed records what an operation did. index is its place in the batch.
-func (f *leases) executed(r *wire.Request, index int, result []byte) {
-	s, now := f.driver.service, f.driver.machine.Now()
-	e := lease.Effects{Behind: !f.driver.core.Readable()}
-	e.Extent, e.Description = s.Effects(f.grantor.Describes(r.Client))
+func (l *leases) executed(r *wire.Request, index int, result []byte) {
+	s, now := l.driver.service, l.driver.machine.Now()
+	e := lease.Effects{Behind: !l.driver.core.Readable()}
+	e.Extent, e.Description = s.Effects(l.grantor.Describes(r.Client))
 	switch {
 	case e.Extent == lease.Objects:
 		e.Changed, e.Made = s.Changed()
-	case e.Extent == lease.Nothing && f.grantor.Watches(r.Client, now):
+	case e.Extent == lease.Nothing && l.grantor.Watches(r.Client, now):
 		e.Shown = s.Watched(r.Op, result)
 	}
-	f.grantor.Executed(r, index, now, e)
+	l.grantor.Executed(r, index, now, e)
 }
 
 // flush sends the recalls of a batch.
-func (f *leases) flush() {
-	f.grantor.Flush(f.now())
+func (l *leases) flush() {
+	l.grantor.Flush(l.now())
 }
 
 // moment names the current state, for read.
-func (f *leases) moment() lease.Moment {
-	return f.grantor.Moment()
+func (l *leases) moment() lease.Moment {
+	return l.grantor.Moment()
 }
 
 // read sets the watches of a read that has seen the state at a moment.
-func (f *leases) read(r *wire.Request, result wire.Result, at lease.Moment) {
-	if f.grantor.Watches(r.Client, f.driver.machine.Now()) {
-		f.grantor.Read(r, result.Digest, f.driver.service.Watched(r.Op, result.Bytes), at)
+func (l *leases) read(r *wire.Request, result wire.Result, at lease.Moment) {
+	if l.grantor.Watches(r.Client, l.driver.machine.Now()) {
+		l.grantor.Read(r, result.Digest, l.driver.service.Watched(r.Op, result.Bytes), at)
 	}
 }
 
 // reply sends a reply as soon as it breaks no lease.
-func (f *leases) reply(r *wire.Reply) {
-	if f.grantor.Reply(r, f.driver.machine.Now()) {
-		f.send(r)
+func (l *leases) reply(r *wire.Reply) {
+	if l.grantor.Reply(r, l.driver.machine.Now()) {
+		l.send(r)
 	}
 }
 
-func (f *leases) send(r *wire.Reply) {
-	f.driver.machine.Send(r.Client.Principal(), r)
-	f.driver.reuse(r)
+func (l *leases) send(r *wire.Reply) {
+	l.driver.machine.Send(r.Client.Principal(), r)
+	l.driver.reuse(r)
 }
 
 // hear handles a client's FOLLOW, RENEW or UNWATCH.
-func (f *leases) hear(m wire.Message) {
-	if f.closed {
+func (l *leases) hear(m wire.Message) {
+	if l.closed {
 		return
 	}
-	core, now := f.driver.core, f.now()
+	core, now := l.driver.core, l.now()
 	// After a restart, this replica may have shown changes that it has yet to execute again. The next
 	// epoch would not honour a lease.
 	grants := core.Readable() && !core.Ending()
 	switch m := m.(type) {
 	case *wire.Follow:
-		f.grantor.Follow(m, now)
+		l.grantor.Follow(m, now)
 	case *wire.Renew:
 		asked := *m
 		if !grants {
 			asked.Number = 0
 		}
-		f.grantor.Renew(&asked, now)
+		l.grantor.Renew(&asked, now)
 	case *wire.Unwatch:
-		f.grantor.Unwatch(m)
+		l.grantor.Unwatch(m)
 	}
-	f.grantor.Released(now, f.send)
+	l.grantor.Released(now, l.send)
 }
 
-func (f *leases) waits() bool { return f.grantor.Waits() }
+func (l *leases) waits() bool { return l.grantor.Waits() }
 
 // muted reports whether all replies wait, because an earlier process's leases may be in force.
-func (f *leases) muted() bool { return f.grantor.Muted(f.driver.machine.Now()) }
+func (l *leases) muted() bool { return l.grantor.Muted(l.driver.machine.Now()) }
 
-// promised reports whether a lease of this or an earlier process may be in force.
-func (f *leases) promised() bool {
-	return f.muted() || len(f.grantor.Counts(f.driver.machine.Now()).Followers) > 0
+// inForce reports whether a lease of this or an earlier process may be in force.
+func (l *leases) inForce() bool {
+	return l.muted() || len(l.grantor.Counts(l.driver.machine.Now()).Holders) > 0
 }
 
-func (f *leases) tick() {
-	now := f.now()
-	f.grantor.Tick(now)
-	f.grantor.Released(now, f.send)
-	if now >= f.publish {
-		c := f.grantor.Counts(now)
-		f.counts.Store(&c)
-		f.publish = now + int64(f.term)/4
+func (l *leases) tick() {
+	now := l.now()
+	l.grantor.Tick(now)
+	l.grantor.Released(now, l.send)
+	if now >= l.publish {
+		c := l.grantor.Counts(now)
+		l.counts.Store(&c)
+		l.publish = now + int64(l.term)/4
 	}
 }
 
 // counted returns recent counts. It is safe on any goroutine.
-func (f *leases) counted() lease.Counts {
-	if c := f.counts.Load(); c != nil {
+func (l *leases) counted() lease.Counts {
+	if c := l.counts.Load(); c != nil {
 		return *c
 	}
 	return lease.Counts{}
 }
 
 // replaced records that a state has replaced this replica's.
-func (f *leases) replaced() {
-	f.grantor.Replaced(f.driver.machine.Now())
-	f.flush()
+func (l *leases) replaced() {
+	l.grantor.Replaced(l.driver.machine.Now())
+	l.flush()
 }
 
 // rejoined is called when the core has no more doubts about earlier messages. If this replica has never run before, no
 // earlier leases can be in force.
-func (f *leases) rejoined() {
-	if f.driver.core.FirstLife() {
-		f.grantor.First(f.driver.machine.Now())
+func (l *leases) rejoined() {
+	if l.driver.core.FirstLife() {
+		l.grantor.First(l.driver.machine.Now())
 	}
 }

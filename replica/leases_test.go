@@ -19,8 +19,8 @@ type clockedMachine struct {
 
 func (m *clockedMachine) Now() int64 { return int64(m.now) }
 
-// Promises from before a restart end 1.1 terms after the start, however long the store takes to open.
-func TestRepliesWaitForEarlierPromisesAndNoLonger(t *testing.T) {
+// Leases from before a restart end 1.1 terms after the start, however long the store takes to open.
+func TestRepliesWaitForEarlierLeasesAndNoLonger(t *testing.T) {
 	const end = lease.Term + lease.Term/10
 	for _, opening := range []time.Duration{0, end / 2, end - 1, 2 * end} {
 		m := &clockedMachine{now: opening}

@@ -11,54 +11,54 @@ import (
 	"bfsd/replica/wire"
 )
 
-// ErrLevel is wrapped by a Service's errors about a state whose rules are too new for it.
+// ErrLevel is wrapped by a Service's errors about a state whose feature level is too new for it.
 var ErrLevel = errors.New("the group's feature level is newer than this bfsd")
 
-// levels raises the group to the newest rules that all replicas support, without an operator. A raise is part of a
+// levels raises the group to the newest feature level that all replicas support, without an operator. A raise is part of a
 // primary's choice, so it has a place in the order, and a release that does not know raises refuses the choice. No raise
 // may be ordered while a correct replica might run an earlier release. Nor may a backup veto a raise only because it has
 // heard less than the primary, for that would cost a view change. So replicas tell each other their stage (RULES), and
 // each enters a stage once all have reached the one before:
 //
-//	supported  This build supports the version.
+//	supported  This build supports the level.
 //	bound      All support it, and the state is ready for it. This replica's store refuses earlier builds from now on, so nobody can downgrade.
 //	agreed     All are bound. Check accepts a raise by the primary.
-//	raise      All have agreed, so no backup vetoes: Propose raises the rules.
+//	raise      All have agreed, so no backup vetoes: Propose raises the level.
 //
 // Only choices accepted by a correct replica are executed. It accepts a raise only if all are bound, and correct replicas
 // claim that only when it is true. So f faulty replicas can prevent a raise but not force one. A broken link clears what
-// was heard on it, so the rules rise only while all replicas are connected.
+// was heard on it, so the level rises only while all replicas are connected.
 type levels struct {
 	service Service
-	bound   atomic.Uint32 // version that the store requires; with durability memory, would require
+	bound   atomic.Uint32 // level that the store requires; with durability memory, would require
 
 	mu    sync.Mutex
-	heard []RuleStages // by replica
+	heard []LevelStages // by replica
 
 	// Owned by the driver's goroutine.
-	own     RuleStages
-	binding uint32 // version being bound by the store
+	own     LevelStages
+	binding uint32 // level being bound by the store
 	looked  int64
 	told    int64
 	links   int    // number of links that carry RULES
-	raised  uint32 // version last logged
+	raised  uint32 // level last logged
 }
 
-// RuleStages holds the version that a replica has reached in each stage.
-type RuleStages struct{ Supported, Bound, Agreed uint32 }
+// LevelStages holds the level that a replica has reached in each stage.
+type LevelStages struct{ Supported, Bound, Agreed uint32 }
 
-func (s RuleStages) lowest(o RuleStages) RuleStages {
-	return RuleStages{min(s.Supported, o.Supported), min(s.Bound, o.Bound), min(s.Agreed, o.Agreed)}
+func (s LevelStages) lowest(o LevelStages) LevelStages {
+	return LevelStages{min(s.Supported, o.Supported), min(s.Bound, o.Bound), min(s.Agreed, o.Agreed)}
 }
 
-// Next computes a replica's next stages from those of the others. bound is the version that its store requires. bind is
-// the version that the store should require, and propose the one to which the replica may raise the rules as primary.
-func (s RuleStages) Next(others []RuleStages, bound, inForce uint32) (next RuleStages, bind, propose uint32) {
+// Next computes a replica's next stages from those of the others. bound is the level that its store requires. bind is
+// the level that the store should require, and propose the one to which the replica may raise the level as primary.
+func (s LevelStages) Next(others []LevelStages, bound, inForce uint32) (next LevelStages, bind, propose uint32) {
 	all := s
 	for _, o := range others {
 		all = all.lowest(o)
 	}
-	next = RuleStages{Supported: s.Supported, Bound: min(bound, s.Supported)}
+	next = LevelStages{Supported: s.Supported, Bound: min(bound, s.Supported)}
 	next.Agreed = max(s.Agreed, min(all.Bound, next.Bound))
 	return next, max(all.Supported, inForce), all.Agreed
 }
@@ -71,7 +71,7 @@ const (
 )
 
 func newLevels(d *Driver, c DriverConfig) *levels {
-	r := &levels{service: d.service, heard: make([]RuleStages, 3*c.Core.F+1), looked: -int64(time.Hour), told: -int64(time.Hour), binding: c.Required}
+	r := &levels{service: d.service, heard: make([]LevelStages, 3*c.Core.F+1), looked: -int64(time.Hour), told: -int64(time.Hour), binding: c.Required}
 	r.bound.Store(c.Required)
 	r.own.Supported = cmp.Or(c.Supported, r.service.SupportedLevel())
 	return r
@@ -81,7 +81,7 @@ func newLevels(d *Driver, c DriverConfig) *levels {
 func (r *levels) hear(m *wire.Rules) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heard[m.Replica] = RuleStages{m.Supported, m.Bound, m.Agreed}
+	r.heard[m.Replica] = LevelStages{m.Supported, m.Bound, m.Agreed}
 }
 
 // look advances to the next stage if all others have reached this one. The driver calls it with every tick.
@@ -92,7 +92,7 @@ func (r *levels) look(d *Driver) {
 	}
 	r.looked = now
 	before, inForce := r.own, r.service.FeatureLevel()
-	others := make([]RuleStages, 0, len(r.heard))
+	others := make([]LevelStages, 0, len(r.heard))
 	links := 0
 	r.mu.Lock()
 	for i := range r.heard {
@@ -102,7 +102,7 @@ func (r *levels) look(d *Driver) {
 		case d.machine.Linked(id):
 			links++
 		default:
-			r.heard[i] = RuleStages{}
+			r.heard[i] = LevelStages{}
 		}
 		others = append(others, r.heard[i])
 	}
@@ -129,7 +129,7 @@ func (r *levels) look(d *Driver) {
 	}
 }
 
-// bind makes the store refuse builds that do not support a version. Every build supports version 1.
+// bind makes the store refuse builds that do not support a level. Every build supports level 1.
 func (r *levels) bind(d *Driver, version uint32) {
 	if version <= max(r.binding, 1) {
 		return
@@ -138,9 +138,9 @@ func (r *levels) bind(d *Driver, version uint32) {
 	d.machine.Require(version, func() { r.bound.Store(version) })
 }
 
-// follow stops a replica whose build does not support a raise that the group ordered. That takes a downgrade together
+// checkSupported stops a replica whose build does not support a raise that the group ordered. That takes a downgrade together
 // with the removal of its store.
-func (r *levels) follow(d *Driver, choice []byte) bool {
+func (r *levels) checkSupported(d *Driver, choice []byte) bool {
 	if r.service.ChoiceLevel(choice) <= r.own.Supported {
 		return true
 	}

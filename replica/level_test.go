@@ -18,7 +18,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// levelToy is a Toy with rules. A raise is an entry in its state, and version 2 executes operations in capitals.
+// levelToy is a Toy with feature levels. A raise is an entry in its state, and level 2 executes operations in capitals.
 type levelToy struct {
 	*replica.Toy
 
@@ -36,7 +36,7 @@ func newLevelToy(supported uint32) *levelToy {
 func (s *levelToy) note() {
 	level := uint32(1)
 	for _, op := range s.Ops() {
-		_, _ = fmt.Sscanf(op, "rules %d", &level)
+		_, _ = fmt.Sscanf(op, "level %d", &level)
 	}
 	s.inForce.Store(level)
 }
@@ -72,7 +72,7 @@ func (s *levelToy) Check(choice []byte, now int64) error {
 
 func (s *levelToy) Execute(c wire.ClientID, op []byte, _ wire.Pages, choice []byte) []byte {
 	if raise := s.ChoiceLevel(choice); raise > s.FeatureLevel() {
-		s.Append(fmt.Sprintf("rules %d", raise))
+		s.Append(fmt.Sprintf("level %d", raise))
 		s.note()
 	}
 	if s.FeatureLevel() > 1 {
@@ -104,18 +104,18 @@ func awaitLevel(w *world.World, want uint32) {
 	w.Await(func() error {
 		for _, r := range w.Replicas {
 			if s := r.Status(); s.FeatureLevel == nil || s.FeatureLevel.InForce != want {
-				_, err := w.Client("user").Invoke(w.Context(), []byte("next"), false) // only an operation can raise the rules
+				_, err := w.Client("user").Invoke(w.Context(), []byte("next"), false) // only an operation can raise the level
 				w.Must(err)
-				return fmt.Errorf("rules version %d is not in force at %s: %+v", want, r.Name, s.FeatureLevel)
+				return fmt.Errorf("level %d is not in force at %s: %+v", want, r.Name, s.FeatureLevel)
 			}
 		}
 		return nil
 	})
 }
 
-// Replicas are upgraded one at a time to a release with new rules. The rules change for all at one place in the order,
-// after the last upgrade, and a restart replays each logged operation by the rules of its time.
-func TestRulesRiseWhenAllReplicasSupportThem(t *testing.T) {
+// Replicas are upgraded one at a time to a release with a new level. The level changes for all at one place in the order,
+// after the last upgrade, and a restart replays each logged operation at the level of its time.
+func TestTheLevelRisesWhenAllReplicasSupportIt(t *testing.T) {
 	tier.Slow(t)
 	o := toys(config.OS, 16)
 	supported := uint32(1)
@@ -126,7 +126,7 @@ func TestRulesRiseWhenAllReplicasSupportThem(t *testing.T) {
 		supported = 2
 		for i := range w.Replicas {
 			if got := invoke(t, c, "lower", false); !strings.HasSuffix(got, "lower") {
-				t.Fatalf("the new rules are in force with only %d of 4 replicas upgraded: %q", i, got)
+				t.Fatalf("the new level is in force with only %d of 4 replicas upgraded: %q", i, got)
 			}
 			w.Must(w.Replicas[i].Stop())
 			w.Must(w.Replicas[i].Start())
@@ -139,7 +139,7 @@ func TestRulesRiseWhenAllReplicasSupportThem(t *testing.T) {
 		}
 		awaitLevel(w, 2)
 		if got := invoke(t, c, "lower", false); !strings.HasSuffix(got, "LOWER") {
-			t.Errorf("the old rules are in force with all replicas upgraded: %q", got)
+			t.Errorf("the old level is in force with all replicas upgraded: %q", got)
 		}
 		root := w.AwaitEqual().Root
 		for i := range w.Replicas {
@@ -165,8 +165,8 @@ func TestRulesRiseWhenAllReplicasSupportThem(t *testing.T) {
 	})
 }
 
-// A replica that is down holds up the new rules, and the others report which one it is.
-func TestRulesWaitForAReplicaThatIsAway(t *testing.T) {
+// A replica that is down holds up the new level, and the others report which one it is.
+func TestTheLevelWaitsForAReplicaThatIsAway(t *testing.T) {
 	o := toys(config.Memory, 16)
 	o.Service = func() replica.Service { return newLevelToy(2) }
 	world.Run(t, stopped(o), func(t *testing.T, w *world.World) {
@@ -190,32 +190,32 @@ func TestRulesWaitForAReplicaThatIsAway(t *testing.T) {
 
 // Each stage begins only when all replicas have reached the one before, whatever a faulty replica claims.
 func TestAReplicaAgreesOnlyWhenAllAreBound(t *testing.T) {
-	others := func(last replica.RuleStages) []replica.RuleStages {
-		return []replica.RuleStages{{3, 3, 3}, {3, 3, 3}, last}
+	others := func(last replica.LevelStages) []replica.LevelStages {
+		return []replica.LevelStages{{3, 3, 3}, {3, 3, 3}, last}
 	}
 	for _, tc := range []struct {
-		told          replica.RuleStages
+		told          replica.LevelStages
 		bound         uint32
-		next          replica.RuleStages
+		next          replica.LevelStages
 		bind, propose uint32
 	}{
-		{replica.RuleStages{}, 0, replica.RuleStages{3, 0, 0}, 1, 0},
-		{replica.RuleStages{3, 0, 0}, 0, replica.RuleStages{3, 0, 0}, 3, 0},
-		{replica.RuleStages{3, 0, 0}, 3, replica.RuleStages{3, 3, 0}, 3, 0},
-		{replica.RuleStages{3, 3, 0}, 3, replica.RuleStages{3, 3, 0}, 3, 0},
-		{replica.RuleStages{1, 9, 9}, 3, replica.RuleStages{3, 3, 0}, 1, 0},
+		{replica.LevelStages{}, 0, replica.LevelStages{3, 0, 0}, 1, 0},
+		{replica.LevelStages{3, 0, 0}, 0, replica.LevelStages{3, 0, 0}, 3, 0},
+		{replica.LevelStages{3, 0, 0}, 3, replica.LevelStages{3, 3, 0}, 3, 0},
+		{replica.LevelStages{3, 3, 0}, 3, replica.LevelStages{3, 3, 0}, 3, 0},
+		{replica.LevelStages{1, 9, 9}, 3, replica.LevelStages{3, 3, 0}, 1, 0},
 	} {
-		next, bind, propose := replica.RuleStages{Supported: 3}.Next(others(tc.told), tc.bound, 1)
+		next, bind, propose := replica.LevelStages{Supported: 3}.Next(others(tc.told), tc.bound, 1)
 		if next != tc.next || bind != tc.bind || propose != tc.propose {
 			t.Errorf("told %+v, bound %d: next %+v, bind %d, propose %d", tc.told, tc.bound, next, bind, propose)
 		}
 	}
-	bound := replica.RuleStages{3, 3, 0}
-	agreed, _, propose := bound.Next(others(replica.RuleStages{3, 3, 0}), 3, 1)
-	if agreed != (replica.RuleStages{3, 3, 3}) || propose != 0 {
+	bound := replica.LevelStages{3, 3, 0}
+	agreed, _, propose := bound.Next(others(replica.LevelStages{3, 3, 0}), 3, 1)
+	if agreed != (replica.LevelStages{3, 3, 3}) || propose != 0 {
 		t.Errorf("when all are bound: %+v, propose %d", agreed, propose)
 	}
-	if _, _, propose := agreed.Next(others(replica.RuleStages{3, 3, 3}), 3, 1); propose != 3 {
-		t.Errorf("when all have agreed the primary may raise the rules to %d", propose)
+	if _, _, propose := agreed.Next(others(replica.LevelStages{3, 3, 3}), 3, 1); propose != 3 {
+		t.Errorf("when all have agreed the primary may raise the level to %d", propose)
 	}
 }

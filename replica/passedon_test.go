@@ -13,7 +13,7 @@ func TestNobodyIsBlamedForWhatIsPassedOn(t *testing.T) {
 	const client = 100
 	before, now := authtest.New(t, 4, client), authtest.New(t, 4, client)
 	checkpoint := func(by wire.ReplicaID) []byte {
-		return before.Sealed(authtest.Replica(by), &wire.Checkpoint{Seq: 8, Replica: by}).Raw()
+		return before.Signed(authtest.Replica(by), &wire.Checkpoint{Seq: 8, Replica: by}).Raw()
 	}
 	request := wire.Encode(before.Request(client, 0, 1, 0, 0, []byte("op")))
 	for _, test := range []struct {

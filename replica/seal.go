@@ -61,12 +61,12 @@ func (s *sealer) sign(d *Driver) bool {
 	if stored, _ := d.states.Newest(); stored.At != end {
 		return false
 	}
-	if d.leases.promised() {
+	if d.leases.inForce() {
 		return false
 	}
 	s.link = &epoch.Link{Signed: *d.service.Ending(), Seq: end.Seq, Root: [32]byte(end.Root)}
 	s.own = &wire.Seal{Replica: d.self, Seq: end.Seq, Root: end.Root, Signature: s.link.Seal(d.self, s.signer).Signature}
-	s.heard[d.self] = s.own // verified like the others: the order may name another key
+	s.heard[d.self] = s.own // verified like the others: the change may name another key
 	d.log.Info("epoch sealed", "replica", d.self, "epoch", s.link.Change.Epoch-1, "checkpoint", end.Seq)
 	return true
 }

@@ -101,7 +101,7 @@ func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 	s.OtherBeginning = e.origin.Others()
 	s.ViewReason = e.observer.ViewReason(s.View)
 	s.Disk, s.Keys, s.FeatureLevel = e.disk.diskUse(), e.keys.status(), e.driver.levels.status(e.net.peers)
-	for _, id := range e.driver.leases.counted().Followers {
+	for _, id := range e.driver.leases.counted().Holders {
 		s.Followers = append(s.Followers, uint32(id))
 	}
 	for _, p := range peers {

@@ -10,10 +10,10 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// ErrPassphraseRequired means that a key file is sealed, and that there is no passphrase to open it with.
+// ErrPassphraseRequired means that a key file is encrypted, and that there is no passphrase to open it with.
 var ErrPassphraseRequired = errors.New("it is encrypted, and no passphrase was given")
 
-// ErrWrongPassphrase means that a sealed secret did not open.
+// ErrWrongPassphrase means that an encrypted secret did not open.
 var ErrWrongPassphrase = errors.New("the passphrase is wrong, or the file was changed")
 
 const (
@@ -49,7 +49,7 @@ type encrypted struct {
 	Ciphertext string `toml:"ciphertext"`
 }
 
-func seal(secret, header, passphrase []byte) (*encrypted, error) {
+func encrypt(secret, header, passphrase []byte) (*encrypted, error) {
 	var salt [saltSize]byte
 	var nonce [chacha20poly1305.NonceSizeX]byte
 	rand.Read(salt[:])

@@ -35,7 +35,7 @@ const (
 	groupMayRead   = 0o040    // except this one, if root owns the file: access through this process's group
 )
 
-// keyFile is the file's format: TOML, with the secret in clear text or sealed by a passphrase.
+// keyFile is the file's format: TOML, with the secret in clear text or encrypted by a passphrase.
 //
 //	format    = 'bfsd private key'
 //	version   = 1
@@ -53,10 +53,10 @@ type keyFile struct {
 	Number    uint32     `toml:"number,omitempty"`
 	Public    PublicKey  `toml:"public"`
 	Secret    string     `toml:"secret,omitempty"`
-	Sealed    *encrypted `toml:"sealed,omitempty"`
+	Encrypted *encrypted `toml:"sealed,omitempty"`
 }
 
-// EncodeKeyFile encodes a key file. A non-empty passphrase seals the secret, without a
+// EncodeKeyFile encodes a key file. A non-empty passphrase encrypts the secret, without a
 // byte-order mark at its start.
 func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	f := keyFile{
@@ -70,11 +70,11 @@ func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	if len(passphrase) == 0 {
 		f.Secret = base64.RawURLEncoding.EncodeToString(id.Key.raw())
 	} else {
-		s, err := seal(id.Key.raw(), f.header(), withoutMark(passphrase))
+		s, err := encrypt(id.Key.raw(), f.header(), withoutMark(passphrase))
 		if err != nil {
 			return nil, fmt.Errorf("encrypting the private key of %v: %w", id.Principal, err)
 		}
-		f.Sealed = s
+		f.Encrypted = s
 	}
 	body, err := toml.Marshal(f)
 	if err != nil {
@@ -86,7 +86,7 @@ func EncodeKeyFile(id Identity, passphrase []byte) ([]byte, error) {
 	return append([]byte(head), body...), nil
 }
 
-// DecodeKeyFile decodes a key file. passphrase is called only if the file is sealed; if it is nil or returns none, the error is
+// DecodeKeyFile decodes a key file. passphrase is called only if the file is encrypted; if it is nil or returns none, the error is
 // then ErrPassphraseRequired.
 func DecodeKeyFile(data []byte, passphrase func() ([]byte, error)) (Identity, error) {
 	f, principal, err := parseKeyFile(data)
@@ -129,14 +129,14 @@ func parseKeyFile(data []byte) (*keyFile, wire.Principal, error) {
 	if f.Number > wire.KeyNumberMax || f.Number > 0 && principal.Role != wire.RoleClient {
 		return nil, none, fmt.Errorf("key number %d: only clients' keys have one, at most %d", f.Number, wire.KeyNumberMax)
 	}
-	if (f.Secret == "") == (f.Sealed == nil) {
+	if (f.Secret == "") == (f.Encrypted == nil) {
 		return nil, none, errors.New("want exactly one of secret and [sealed]")
 	}
 	return &f, principal, nil
 }
 
 func (f *keyFile) secret(passphrase func() ([]byte, error)) ([]byte, error) {
-	if f.Sealed == nil {
+	if f.Encrypted == nil {
 		raw, err := base64.RawURLEncoding.Strict().DecodeString(f.Secret)
 		if err != nil {
 			return nil, errors.New("secret is not base64url") // the decoder's error could quote the secret
@@ -155,15 +155,15 @@ func (f *keyFile) secret(passphrase func() ([]byte, error)) ([]byte, error) {
 	}
 	secret, err := f.open(withoutMark(p))
 	if errors.Is(err, ErrWrongPassphrase) && len(withoutMark(p)) < len(p) {
-		return f.open(p) // releases up to 0.11 sealed with the mark
+		return f.open(p) // releases up to 0.11 encrypted with the mark
 	}
 	return secret, err
 }
 
 func (f *keyFile) open(passphrase []byte) ([]byte, error) {
-	secret, err := f.Sealed.open(f.header(), passphrase)
+	secret, err := f.Encrypted.open(f.header(), passphrase)
 	if errors.Is(err, ErrWrongPassphrase) {
-		return f.Sealed.open(f.header(), otherLineEnd(passphrase))
+		return f.Encrypted.open(f.header(), otherLineEnd(passphrase))
 	}
 	return secret, err
 }
@@ -179,7 +179,7 @@ func withoutMark(passphrase []byte) []byte {
 }
 
 // otherLineEnd removes or adds the CR that a passphrase has if its file was saved with CRLF. Keys
-// are sealed with either form.
+// are encrypted with either form.
 func otherLineEnd(passphrase []byte) []byte {
 	if bare, ok := bytes.CutSuffix(passphrase, []byte("\r")); ok {
 		return bare
@@ -187,7 +187,7 @@ func otherLineEnd(passphrase []byte) []byte {
 	return append(bytes.Clone(passphrase), '\r')
 }
 
-// header is the file's clear text, which the seal also protects.
+// header is the file's clear text, which the encryption also protects.
 func (f *keyFile) header() []byte {
 	parts := []string{f.Format, strconv.Itoa(f.Version), f.Cluster.String(), f.Principal, f.Public.String()}
 	if f.Number > 0 { // files without a number keep their format
@@ -251,7 +251,7 @@ func IsEncrypted(path string) bool {
 		return false
 	}
 	key, _, err := parseKeyFile(data)
-	return err == nil && key.Sealed != nil
+	return err == nil && key.Encrypted != nil
 }
 
 // private reports whether a key file's permissions exclude all users but its reader. A file that root owns may be

@@ -33,7 +33,7 @@ func TestAByteOrderMarkIsNoPartOfANewPassphrase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Sealed, err = seal(id.Key.raw(), f.header(), []byte(marked))
+	f.Encrypted, err = encrypt(id.Key.raw(), f.header(), []byte(marked))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestAByteOrderMarkIsNoPartOfANewPassphrase(t *testing.T) {
 }
 
 // A copy from a removable disk often has such a mode. Its successor must not lose the passphrase.
-func TestAKeyThatOthersCanReadIsStillSealed(t *testing.T) {
+func TestAKeyThatOthersCanReadIsStillEncrypted(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key")
 	id := Identity{Principal: wire.Principal{Role: wire.RoleClient, ID: 100}, Key: GenerateKey()}
 	if err := WriteKeyFile(path, id, []byte("words")); err != nil {

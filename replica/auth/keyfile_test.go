@@ -89,7 +89,7 @@ func TestKeyFileThatIsADirectoryIsRefused(t *testing.T) {
 	}
 }
 
-func TestSealedKeyFileNeedsItsPassphrase(t *testing.T) {
+func TestEncryptedKeyFileNeedsItsPassphrase(t *testing.T) {
 	tier.Slow(t)
 	data, err := EncodeKeyFile(newIdentity(), []byte("right"))
 	if err != nil {
@@ -112,13 +112,13 @@ func TestSealedKeyFileNeedsItsPassphrase(t *testing.T) {
 
 func TestAPassphraseOpensWithEitherLineEnd(t *testing.T) {
 	tier.Long(t)
-	for sealed, given := range map[string]string{"right": "right\r", "right\r": "right"} {
-		data, err := EncodeKeyFile(newIdentity(), []byte(sealed))
+	for set, given := range map[string]string{"right": "right\r", "right\r": "right"} {
+		data, err := EncodeKeyFile(newIdentity(), []byte(set))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := DecodeKeyFile(data, saying(given)); err != nil {
-			t.Errorf("sealed with %q, opened with %q: %v", sealed, given, err)
+			t.Errorf("encrypted with %q, opened with %q: %v", set, given, err)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestDamagedKeyFileGivesAClearError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sealedFile, err := EncodeKeyFile(id, []byte("p"))
+	encryptedFile, err := EncodeKeyFile(id, []byte("p"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,11 +148,11 @@ func TestDamagedKeyFileGivesAClearError(t *testing.T) {
 		{"foreign public key", plain, id.Key.Public().String(), GenerateKey().Public().String(), "do not match"},
 		{"no secret", plain, "secret = '", "secret = '' # '", "one of secret"},
 		{"secret too short", plain, "secret = '", "secret = 'AAAA' # '", "64 bytes"},
-		{"greedy memory", sealedFile, "memory_kib = 65536", "memory_kib = 4000000000", "cost parameters"},
-		{"greedy time", sealedFile, "time = 3", "time = 1000000", "cost parameters"},
-		{"no lanes", sealedFile, "lanes = 4", "lanes = 0", "cost parameters"},
-		{"unknown cipher", sealedFile, "xchacha20-poly1305", "rot13", "rot13"},
-		{"short salt", sealedFile, "salt = '", "salt = 'AAAA' # '", "salt"},
+		{"greedy memory", encryptedFile, "memory_kib = 65536", "memory_kib = 4000000000", "cost parameters"},
+		{"greedy time", encryptedFile, "time = 3", "time = 1000000", "cost parameters"},
+		{"no lanes", encryptedFile, "lanes = 4", "lanes = 0", "cost parameters"},
+		{"unknown cipher", encryptedFile, "xchacha20-poly1305", "rot13", "rot13"},
+		{"short salt", encryptedFile, "salt = '", "salt = 'AAAA' # '", "salt"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			damaged := bytes.Replace(tc.data, []byte(tc.old), []byte(tc.new), 1)

@@ -19,7 +19,7 @@ func (v Verified) From() wire.Principal { return v.from }
 // Message is the decoded message. It is shared: do not change it.
 func (v Verified) Message() wire.Message { return v.message }
 
-// Raw is the frame as received, or, from Seal, as it is to be sent.
+// Raw is the frame as received, or, from Sign, as it is to be sent.
 func (v Verified) Raw() []byte { return v.raw }
 
 // Authentic reports whether this principal authenticated request i of a PRE-PREPARE or REQUEST-BODY: whether its own

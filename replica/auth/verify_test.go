@@ -29,7 +29,7 @@ func TestVerifyAccepts(t *testing.T) {
 	c := cluster(t)
 	r := c.Request(client, 1, 1, 0, 0, []byte("op"))
 	vc := &wire.ViewChange{View: 1, Replica: 2}
-	c.Sealed(replica(2), vc)
+	c.Signed(replica(2), vc)
 	for _, tc := range []struct {
 		name        string
 		maker, link wire.Principal
@@ -52,8 +52,8 @@ func TestVerifyAccepts(t *testing.T) {
 
 func TestVerifyRefuses(t *testing.T) {
 	c := cluster(t)
-	seal := func(by int, m wire.Message) []byte { return c.Sealed(replica(by), m).Raw() }
-	forged := seal(2, &wire.Checkpoint{Seq: 128, Replica: 2})
+	sign := func(by int, m wire.Message) []byte { return c.Signed(replica(by), m).Raw() }
+	forged := sign(2, &wire.Checkpoint{Seq: 128, Replica: 2})
 	forged[6] ^= 1 // the sequence number: the signature does not cover this one
 	stolen := &wire.ViewChange{View: 1, Replica: 3}
 	wire.Sign(stolen, c.Keyring(replica(2)).Sign)
@@ -68,13 +68,13 @@ func TestVerifyRefuses(t *testing.T) {
 		frame []byte
 		want  string
 	}{
-		{"a prepare over another's link", replica(3), seal(2, &wire.Prepare{Replica: 2}), "claims to be from replica 2"},
-		{"a prepare from a client", authtest.Client(2), seal(2, &wire.Prepare{Replica: 2}), "claims to be from replica 2"},
+		{"a prepare over another's link", replica(3), sign(2, &wire.Prepare{Replica: 2}), "claims to be from replica 2"},
+		{"a prepare from a client", authtest.Client(2), sign(2, &wire.Prepare{Replica: 2}), "claims to be from replica 2"},
 		{"a replica that does not exist", replica(9), wire.Encode(&wire.Commit{Replica: 9}), "no replica 9"},
 		{"a changed checkpoint", replica(2), forged, "signature of replica 2 is wrong"},
 		{"a view change in another's name", replica(2), wire.Encode(stolen), "signature of replica 3 is wrong"},
-		{"a new view with a stolen view change", replica(1), seal(1, &wire.NewView{View: 1, Replica: 1, ViewChanges: []*wire.ViewChange{stolen}}), "view change inside"},
-		{"a checkpoint from a client", authtest.Client(client), seal(2, &wire.Checkpoint{Replica: 2}), "only replicas relay"},
+		{"a new view with a stolen view change", replica(1), sign(1, &wire.NewView{View: 1, Replica: 1, ViewChanges: []*wire.ViewChange{stolen}}), "view change inside"},
+		{"a checkpoint from a client", authtest.Client(client), sign(2, &wire.Checkpoint{Replica: 2}), "only replicas relay"},
 		{"another client's fetch", authtest.Client(101), wire.Encode(&wire.ClientFetch{Client: client}), "claims to be from client 100"},
 		{"a client's fetch from a replica", replica(2), wire.Encode(&wire.ClientFetch{Client: 2}), "claims to be from client 2"},
 		{"another client's request", authtest.Client(101), wire.Encode(good), "claims to be from client 100"},
@@ -112,10 +112,10 @@ func TestUnauthenticRequestsInABatchAreMarkedNotRefused(t *testing.T) {
 	}
 }
 
-func TestSealRefusesAnothersName(t *testing.T) {
+func TestSignRefusesAnothersName(t *testing.T) {
 	c := cluster(t)
 	if _, err := c.Verifier(replica(1)).Sign(&wire.Commit{Replica: 2}); err == nil {
-		t.Error("replica 1 sealed a commit of replica 2")
+		t.Error("replica 1 signed a commit of replica 2")
 	}
 }
 
@@ -124,7 +124,7 @@ func FuzzVerify(f *testing.F) {
 	r := c.Request(client, 1, 1, 0, 0, []byte("op"))
 	f.Add(wire.Encode(r))
 	f.Add(wire.Encode(wire.NewPrePrepare(0, 1, 0, nil, []*wire.Request{r}, []bool{true})))
-	f.Add(c.Sealed(replica(0), &wire.Checkpoint{Seq: 1}).Raw())
+	f.Add(c.Signed(replica(0), &wire.Checkpoint{Seq: 1}).Raw())
 	f.Add(wire.Encode(&wire.Prepare{Replica: 0}))
 	v := c.Verifier(replica(1))
 	f.Fuzz(func(t *testing.T, frame []byte) {

@@ -153,7 +153,7 @@ func (v *votes) outcome(r *wire.Reply, f int) (o Outcome) {
 }
 
 // disputed reports whether replicas describe differently what an ordered operation with this result has changed. One of them
-// may be faulty, and could so make a client that follows empty its copy after each change. The other replies settle it.
+// may be faulty, and could so make a caching client empty its cache after each change. The other replies settle it.
 func (v *votes) disputed(r *wire.Reply, f int) bool {
 	described := func(o vote) bool { return o.cast && o.Digest == r.Digest && o.Effects != nil }
 	return slices.ContainsFunc(v.ordered, described) && v.outcome(r, f).Effects == nil

@@ -148,7 +148,7 @@ func (e Epoch) validate(v *validation) {
 }
 
 // CheckReplicas is the part of Validate that concerns the replicas alone. Replicas call it while they
-// execute an order, so a change to its verdict needs a new feature level.
+// execute a signed change, so a change to its verdict needs a new feature level.
 func CheckReplicas(replicas []Replica) error {
 	c, v := &Cluster{Replicas: replicas}, &validation{}
 	c.validateReplicas(v)

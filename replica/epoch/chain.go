@@ -14,7 +14,7 @@ type Chain struct {
 	links []*Link // without gaps; the last leads to now
 }
 
-// ErrUntrusted says that an order's operator or replicas are unknown to a member. The order may be
+// ErrUntrusted says that a change's operator or replicas are unknown to a member. The change may be
 // forged, or the member's file may lack keys that were changed by editing files.
 var ErrUntrusted = errors.New("cluster.toml does not have the keys that signed it")
 
@@ -34,7 +34,7 @@ func (c *Chain) Links() []*Link { return c.links }
 // The member needs them only to pass them on.
 func (c *Chain) Missing() uint64 { return c.Epoch() - uint64(len(c.links)) }
 
-// Operators returns those whom the member trusts with the next order.
+// Operators returns those whom the member trusts with the next change.
 func (c *Chain) Operators() []Operator {
 	all := Operators(c.now.Clients)
 	if n := len(c.links); n > 0 {
@@ -121,7 +121,7 @@ func (c *Chain) knownSeals(l *Link) (known int) {
 }
 
 // Sealed reports whether a quorum of the keys that this member knows has sealed the next link,
-// whoever has ordered it. That alone is no reason for trust, because old keys may be stolen.
+// whoever has signed it. That alone is no reason for trust, because old keys may be stolen.
 func (c *Chain) Sealed(l *Link) bool {
 	return c.follows(&l.Change) == nil && l.Check() == nil && c.knownSeals(l) >= c.now.Quorum()
 }

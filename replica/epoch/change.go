@@ -12,7 +12,7 @@ import (
 	"bfsd/replica/wire"
 )
 
-// Change names the replicas of the next epoch. A plan is an order that has no new keys yet: each
+// Change names the replicas of the next epoch. A plan is a change that has no new keys yet: each
 // newcomer has its join key, and each other replica its present one.
 type Change struct {
 	Cluster  auth.ClusterID   `json:"cluster"`
@@ -22,11 +22,11 @@ type Change struct {
 	Replicas []Replica        `json:"replicas"`
 
 	By           Operator      `json:"by"`
-	Operators    []Operator    `json:"operators"` // may sign the next order
+	Operators    []Operator    `json:"operators"` // may sign the next change
 	Endorsements []Endorsement `json:"endorsements,omitempty"`
 }
 
-// Replica is a config.Replica in an order. Its number is its index.
+// Replica is a config.Replica in a change. Its number is its index.
 type Replica struct {
 	Peer      string         `json:"peer"`
 	NFS       string         `json:"nfs,omitempty"`
@@ -50,10 +50,10 @@ func Entries(group []Replica) (all []config.Replica) {
 	return all
 }
 
-// Digest identifies the order.
+// Digest identifies the change.
 func (o *Change) Digest() config.Root { return sha256.Sum256(message("order", o)) }
 
-// identify returns the digest of how an epoch began, so that each order proves all earlier links.
+// identify returns the digest of how an epoch began, so that each change proves all earlier links.
 // It is zero for the first epoch.
 func identify(e config.Epoch) config.Root {
 	if e.Number == 0 {
@@ -65,7 +65,7 @@ func identify(e config.Epoch) config.Root {
 func faults(n int) int { return (n - 1) / 3 }
 func quorum(n int) int { return 2*faults(n) + 1 }
 
-// Check verifies what depends on the order alone.
+// Check verifies what depends on the change alone.
 func (o *Change) Check() error {
 	if o.Epoch == 0 || o.Epoch > wire.MaxNumber {
 		return fmt.Errorf("it is for epoch %d", o.Epoch)
@@ -116,13 +116,13 @@ func (o *Change) Place(c wire.ClientID) (wire.ReplicaID, bool) {
 	return wire.ReplicaID(max(i, 0)), i >= 0
 }
 
-// Signed is an order with the signature of Order.By.
+// Signed is a change with the signature of Change.By.
 type Signed struct {
 	Change    Change `json:"order"`
 	Signature []byte `json:"signature"`
 }
 
-// Sign signs an order. operator must have the key of o.By.
+// Sign signs a change. operator must have the key of o.By.
 func (o *Change) Sign(operator Signer) *Signed {
 	return &Signed{Change: *o, Signature: operator.Sign(message("order", o))}
 }

@@ -94,7 +94,7 @@ func (g *group) offer(replica int, key auth.PublicKey) error {
 	return g.apply(from, Command{Offer: &Offer{g.ledger.Version, key}})
 }
 
-// seal returns the link that the first quorum of a cluster makes of an order.
+// seal returns the link that the first quorum of a cluster makes of a change.
 func (g *group) seal(c *config.Cluster, s *Signed) *Link {
 	l := &Link{Signed: *s, Seq: wire.Seq(128 * s.Change.Epoch), Root: config.Root{7}}
 	g.sign(c, l)
@@ -215,7 +215,7 @@ func TestForgedLinksAreRefused(t *testing.T) {
 	}
 }
 
-func TestTheLedgerTakesOneSafeOrder(t *testing.T) {
+func TestTheLedgerTakesOneSafeChange(t *testing.T) {
 	g := newGroup(t)
 	refused := func(err, want error) {
 		t.Helper()
@@ -247,7 +247,7 @@ func TestTheLedgerTakesOneSafeOrder(t *testing.T) {
 	g.must(g.apply(100, Command{Change: o.Sign(g.signer(g.operator))}))
 	refused(g.propose(rotate), ErrOutdated)
 	if len(g.ledger.Joiners(0)) != 1 || g.ledger.Joiners(1) != nil || g.ledger.Ending(1) != nil {
-		t.Error("the order must hold until its epoch begins, and no longer")
+		t.Error("the change must hold until its epoch begins, and no longer")
 	}
 }
 

@@ -15,14 +15,14 @@ import (
 type Ledger struct {
 	Version uint64 `json:"version"` // counts the plans that were made or dropped
 
-	// The plan and its offers stay after their order, for the newcomers to go on fetching.
+	// The plan and its offers stay after their change, for the newcomers to go on fetching.
 	Plan     *Change           `json:"plan,omitempty"`
 	Offers   []*auth.PublicKey `json:"offers,omitempty"` // by replica of the plan; nil: none yet
 	Throttle Throttle          `json:"throttle,omitzero"`
 
 	Last         *Signed       `json:"last,omitempty"`
 	KeyNumber    uint32        `json:"key_number,omitempty"`   // the highest that a replica has had
-	Endorsements []Endorsement `json:"endorsements,omitempty"` // since the last order
+	Endorsements []Endorsement `json:"endorsements,omitempty"` // since the last change
 }
 
 // Command changes a ledger. One field is set.
@@ -45,7 +45,7 @@ type Proposal struct {
 func (p *Proposal) message() []byte { return message("plan", []any{p.Replaces, p.Plan}) }
 
 // Offer says that a member of the planned epoch is ready, and has stored a key for it. The first
-// one counts, or a faulty replica could outdate each order before it executes.
+// one counts, or a faulty replica could outdate each change before it executes.
 type Offer struct {
 	Version uint64         `json:"version"` // Ledger.Version
 	Key     auth.PublicKey `json:"key"`
@@ -68,7 +68,7 @@ var (
 	ErrKeyTaken  = errors.New("another member has the key")
 )
 
-// Ending returns the order that ends an epoch, or nil.
+// Ending returns the change that ends an epoch, or nil.
 func (l *Ledger) Ending(epoch uint64) *Signed {
 	if l.Last != nil && l.Last.Change.Epoch > epoch {
 		return l.Last
@@ -117,7 +117,7 @@ func (l *Ledger) Propose(plan *Change, by Operator, signer Signer) *Proposal {
 	return p
 }
 
-// Next returns the order that follows from the plan and the offers so far. A newcomer's front end
+// Next returns the change that follows from the plan and the offers so far. A newcomer's front end
 // gets request numbers that no earlier machine can have used up.
 func (l *Ledger) Next() (*Change, error) {
 	if l.Plan == nil {
@@ -158,14 +158,14 @@ func (l *Ledger) Apply(at Context, from wire.ClientID, c *Command) (*Ledger, err
 	case c.Offer != nil:
 		err = next.offer(at, from, c.Offer)
 	case c.Change != nil:
-		err = next.order(at, c.Change)
+		err = next.applyChange(at, c.Change)
 	default:
 		err = errors.New("the command is empty")
 	}
 	if err != nil {
 		return nil, err
 	}
-	// The plan is stored again as an order, so it must leave room for that.
+	// The plan is stored again as a change, so it must leave room for that.
 	if c.Propose != nil && len(encode(next.Plan)) > EncodedMax/4 {
 		return nil, errors.New("the plan is too large")
 	}
@@ -259,7 +259,7 @@ func (l *Ledger) offer(at Context, from wire.ClientID, o *Offer) error {
 	return nil
 }
 
-func (l *Ledger) order(at Context, s *Signed) error {
+func (l *Ledger) applyChange(at Context, s *Signed) error {
 	if !at.isOperator(s.Change.By) || !s.authentic() {
 		return ErrForbidden
 	}

@@ -8,10 +8,10 @@ import (
 	"bfsd/replica/wire"
 )
 
-// operatorsMax bounds the operators in an order, and the endorsements.
+// operatorsMax bounds the operators in a change, and the endorsements.
 const operatorsMax = 64
 
-// Operator is a key that may sign orders.
+// Operator is a key that may sign changes.
 type Operator struct {
 	ID  wire.ClientID  `json:"id"`
 	Key auth.PublicKey `json:"key"`
@@ -48,7 +48,7 @@ func (e *Endorsement) authentic(cluster auth.ClusterID) bool {
 	return e.By.signed(cluster, message("operator", e.Of), e.Signature)
 }
 
-// Sponsors returns the order's operator, and those whose endorsements lead to it. A member must
+// Sponsors returns the change's operator, and those whose endorsements lead to it. A member must
 // trust one of them.
 func (o *Change) Sponsors() []Operator {
 	sponsors := []Operator{o.By}

@@ -1,7 +1,7 @@
 package epoch
 
 // Throttle asks front ends to write more slowly, so that a plan's newcomers catch up. It outlasts
-// the order, as they do not vote at once. A front end that ignores it only delays them.
+// the signed change, as they do not vote at once. A front end that ignores it only delays them.
 type Throttle struct {
 	Version uint64 `json:"version"` // Ledger.Version
 	Number  uint64 `json:"number"`  // counts the plan's throttles, so that none can be replayed

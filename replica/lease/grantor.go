@@ -56,13 +56,13 @@ type client struct {
 
 // Counts shows what leases cost.
 type Counts struct {
-	Followers []wire.ClientID // with a lease in force
-	Recalls   uint64          // times when a change made others wait for one of them
-	Held      uint64          // replies that waited for that
-	Expired   uint64          // clients that did not answer in time
-	Rests     uint64          // times when one got no lease for a while, because of its delays
-	Waiting   int             // replies that wait now
-	Caches    []Use           // of all clients that have asked for a lease
+	Holders []wire.ClientID // with a lease in force
+	Recalls uint64          // times when a change made others wait for one of them
+	Held    uint64          // replies that waited for that
+	Expired uint64          // clients that did not answer in time
+	Rests   uint64          // times when one got no lease for a while, because of its delays
+	Waiting int             // replies that wait now
+	Caches  []Use           // of all clients that have asked for a lease
 }
 
 // Use shows how a client's cache does.
@@ -278,7 +278,7 @@ func (g *Grantor) Counts(now int64) Counts {
 	for _, c := range g.order {
 		counts.Caches = append(counts.Caches, c.use)
 		if c.until > now {
-			counts.Followers = append(counts.Followers, c.id)
+			counts.Holders = append(counts.Holders, c.id)
 		}
 	}
 	return counts

@@ -20,7 +20,7 @@ func TestManyUnclearChangesTakeLittleMemory(t *testing.T) {
 		l.Begin([]Object{i})
 		l.Done(3, []Object{i}, Place{}, false)
 		if !l.Changing(0) || !l.Changing(i) {
-			t.Fatalf("after change %d the copy answers what a change may have altered", i)
+			t.Fatalf("after change %d the cache answers what a change may have altered", i)
 		}
 	}
 	if n := len(l.changing) + len(l.unclear[3]); n > 3*unclearMax {
@@ -81,7 +81,7 @@ func TestTheLedgerTakesChangesInTheirOrder(t *testing.T) {
 }
 
 // A change whose client gave up may execute until a later one in its slot has. Until then, reads of what it touches go to
-// the replicas, and after that nothing in the copy is certain.
+// the replicas, and after that nothing in the cache is certain.
 func TestAnUnclearChangeEndsWithTheNextInItsSlot(t *testing.T) {
 	l := newLedger(Place{})
 	l.Begin([]Object{1})
@@ -95,19 +95,19 @@ func TestAnUnclearChangeEndsWithTheNextInItsSlot(t *testing.T) {
 	}
 	l.Begin([]Object{2})
 	if !l.Done(3, []Object{2}, Place{Seq: 6, Index: 0}, true) {
-		t.Error("the copy keeps what the unclear change may have altered")
+		t.Error("the cache keeps what the unclear change may have altered")
 	}
 	if l.InFlight() || l.Changing(1) || l.Learn(1, After(5)) {
 		t.Error("it has not ended, or an answer from before its end was taken")
 	}
 }
 
-// An answer from before the change could still enter the copy, because nobody knows which answers those are.
+// An answer from before the change could still enter the cache, because nobody knows which answers those are.
 func TestAChangeWithoutAKnownPlaceStaysInFlight(t *testing.T) {
 	l := newLedger(Place{})
 	l.Begin([]Object{1})
 	if !l.Learn(1, After(4)) || !l.Done(3, []Object{1}, Place{}, false) || l.Known() > 0 || !l.Changing(1) {
-		t.Error("the copy keeps or answers what the change may have altered")
+		t.Error("the cache keeps or answers what the change may have altered")
 	}
 	l.Begin([]Object{2})
 	if !l.Done(3, []Object{2}, Place{Seq: 6, Index: 0}, true) || l.InFlight() || l.Learn(1, After(5)) {
@@ -127,7 +127,7 @@ func TestPartsFitTogetherUntilTheirObjectChanges(t *testing.T) {
 	learn(20, true)
 	learn(15, true)
 	if v := l.Changed(1, Place{Seq: 17, Index: 0}); v != Ignore {
-		t.Errorf("verdict %v on a change that the copy has", v)
+		t.Errorf("verdict %v on a change that the cache has", v)
 	}
 	learn(16, false)
 	learn(18, true)

@@ -13,7 +13,7 @@ type Extent int
 const (
 	Nothing Extent = iota // reads show no difference
 	Objects               // the description has all that changed
-	Rules                 // how reads are answered: no cache can follow that
+	Rules                 // how reads are answered: no cache can keep up with that
 )
 
 // Effects is what an ordered operation did. The Grantor keeps none of the slices.

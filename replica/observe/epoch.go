@@ -8,7 +8,7 @@ type EpochStatus struct {
 	Retired bool     `json:"retired,omitempty"`  // it has no key for that epoch, and only hands out the chain
 	Plan    *Plan    `json:"plan,omitempty"`     // for the next epoch
 	NoOffer string   `json:"no_offer,omitempty"` // why it does not agree to the plan
-	Ending  bool     `json:"ending,omitempty"`   // its state has the order for the next epoch
+	Ending  bool     `json:"ending,omitempty"`   // its state has the signed change for the next epoch
 	Keys    []string `json:"keys,omitempty"`     // the public halves of the keys that it has made, and still has
 	OldKeys []string `json:"old_keys,omitempty"` // files with keys of ended epochs that it could not erase
 }

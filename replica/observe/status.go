@@ -61,7 +61,7 @@ type Status struct {
 	Releases []ClientRelease `json:"releases,omitempty"` // of its clients
 
 	Followers []uint32 `json:"followers,omitempty"` // front ends with a read lease
-	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until promises from before its start have ended
+	Muted     bool     `json:"muted,omitempty"`     // it holds back its replies until leases from before its start have ended
 
 	SharedKeys []SharedKey `json:"shared_keys,omitempty"` // clients whose key two processes used in the last minute
 
@@ -123,9 +123,9 @@ func (d *DiskUse) KnowsFree() bool { return d != nil && (d.CapacityBytes > 0 || 
 // Low reports that the disk is full, or nearly so.
 func (d *DiskUse) Low() bool { return d.KnowsFree() && d.FreeBytes < diskLow }
 
-// KeyStatus summarises the keys that orders have replaced.
+// KeyStatus summarises the keys that commands have replaced.
 type KeyStatus struct {
-	Version  uint64   `json:"version"`  // number of executed orders
+	Version  uint64   `json:"version"`  // number of executed commands
 	Replaced int      `json:"replaced"` // number of clients with a replaced key
 	Outdated []uint32 `json:"outdated"` // of these, the clients whose key in this replica's cluster.toml is obsolete
 }
@@ -142,14 +142,14 @@ type ClientStatus struct {
 	Revoked    []byte   `json:"revoked,omitempty"` // digests of operators' latest former keys and roles
 }
 
-// LevelStatus reports the version of the service's rules.
+// LevelStatus reports the service's feature level.
 type LevelStatus struct {
 	InForce   uint32 `json:"in_force"`
 	Supported uint32 `json:"supported"` // by this build; in force once all replicas support it
-	// Awaited lists the replicas that hold up a raise: they are not connected, or support nothing newer than the rules
+	// Awaited lists the replicas that hold up a raise: they are not connected, or support nothing newer than the level
 	// in force. It is set only if this replica supports newer ones.
 	Awaited []uint32 `json:"awaited,omitempty"`
-	// Held says that the supported version waits for an operator's decision.
+	// Held says that the supported level waits for an operator's decision.
 	Held bool `json:"held,omitempty"`
 }
 

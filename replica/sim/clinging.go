@@ -1,7 +1,7 @@
 package sim
 
-// Clingers are faulty clients that follow the group and never let go. Each change of another client
-// then waits until the promises to one of them have ended; meanwhile the next one has got its own.
+// Clingers are faulty clients that take leases and never let go. Each change of another client
+// then waits until the leases of one of them have ended; meanwhile the next one has got its own.
 
 // clinging is the number of clingers. One alone is refused for 32 times as long as it has delayed others.
 const clinging = 36
@@ -38,9 +38,9 @@ func (s *siege) keepWatching(v *watcher) {
 	s.w.after(s.w.plan.term/5, func() { s.keepWatching(v) })
 }
 
-// cling lets the next clinger ask for promises.
+// cling lets the next clinger ask for leases.
 func (s *siege) cling() {
 	round := uint64(s.clung / clinging)
 	s.clung++
-	s.w.faultyClient(s.clung%clinging).askPromises(round+1, 0, 0)
+	s.w.faultyClient(s.clung%clinging).askLeases(round+1, 0, 0)
 }

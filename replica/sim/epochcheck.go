@@ -39,14 +39,14 @@ func (c *checker) withinEpoch(n *node, e pbft.Execute) {
 	}
 }
 
-// knowsEnd checks what a core believes of its state's order, after a Tick that has changed nothing.
+// knowsEnd checks what a core believes of its state's change, after a Tick that has changed nothing.
 func (c *checker) knowsEnd(n *node, before pbft.Info) {
 	s, ok := n.service.(*ledgerKV)
 	if info := n.driver.Info(); !ok || info != before || info.Fetching || info.Committed < info.Low || n.disk.lost || n.lacksStart() {
 		return
 	}
 	if has := s.Ending() != nil; has != n.driver.Core().Ending() {
-		c.w.broken(invariant.WithinEpoch, "the state of r%d has an order: %t, but its core believes otherwise", n.id, has)
+		c.w.broken(invariant.WithinEpoch, "the state of r%d has a change: %t, but its core believes otherwise", n.id, has)
 	}
 }
 
@@ -124,7 +124,7 @@ func (c *checker) verified(n *node, frame []byte) {
 }
 
 // counts checks that a client relies on a quorum of its own epoch. from is the set that has sent it
-// replies or promises since it entered.
+// replies or leases since it entered.
 func (c *checker) counts(u *user, what string, from uint64) {
 	if c.w.previous != nil && bits.OnesCount64(from) <= 2*c.w.plan.f {
 		c.w.broken(invariant.Separate, "client %d relies on %s, but only %d replicas of its epoch have sent any", u.id, what, bits.OnesCount64(from))

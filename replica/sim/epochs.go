@@ -13,7 +13,7 @@ import (
 
 // Each epoch is a world of its own, with its own nodes, network, traitors and faults. No frame gets
 // from one to another, as the links' handshake ensures. The worlds of a run share the time, the
-// clients and the history. An operator orders the changes (operator.go), machines and clients move on
+// clients and the history. An operator signs the changes (operator.go), machines and clients move on
 // (handover.go), traitors forge SEALs and chains (forgery.go), and epochcheck.go has the invariants.
 
 // epochPlan is the part of a plan that concerns epochs.
@@ -33,7 +33,7 @@ func (p *plan) drawLater(rng *rand.Rand) {
 	}
 	storm := len(p.episodes) == 0
 	p.working = storm && rng.IntN(8) == 0
-	p.cold = p.following && (storm || p.episodes[0] == glancing) && p.secret>>16%2 == 0
+	p.cold = p.caching && (storm || p.episodes[0] == glancing) && p.secret>>16%2 == 0
 	if p.f > 2 || rng.IntN(5) >= 2 {
 		return
 	}
@@ -142,7 +142,7 @@ func stays(o *epoch.Change, id wire.ReplicaID) bool {
 	return int(id) < len(o.Replicas) && !o.Replicas[id].New
 }
 
-// faultsKept counts the faulty replicas that an order takes into the next epoch.
+// faultsKept counts the faulty replicas that a change takes into the next epoch.
 func (w *world) faultsKept(o *epoch.Change) int {
 	return w.count(func(n *node) bool { return stays(o, n.id) && !n.correct() })
 }

@@ -32,7 +32,7 @@ func await(t *testing.T, w *world, what string, within int64, done func() bool) 
 	}
 }
 
-// awaitEnd orders a change, and waits until the epoch's last batch has committed somewhere.
+// awaitEnd submits a change, and waits until the epoch's last batch has committed somewhere.
 func awaitEnd(t *testing.T, w *world) {
 	t.Helper()
 	w.operator.wanted++
@@ -71,7 +71,7 @@ func TestEpochs_anEpochThatWaitsForSealsKeepsItsView(t *testing.T) {
 }
 
 // One replica is down, so the others need the one that has restarted.
-func TestEpochs_aRestartedReplicaSealsWhenItsPromisesHaveEnded(t *testing.T) {
+func TestEpochs_aRestartedReplicaSealsWhenItsLeasesHaveEnded(t *testing.T) {
 	w := beforeChange(t, 1)
 	w.deafenAll(wire.KindCheckpoint)
 	awaitEnd(t, w)

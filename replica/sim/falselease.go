@@ -6,12 +6,12 @@ import (
 	"bfsd/replica/wire"
 )
 
-// The lies of a traitor with the habit falsePromises. Most make it count for objects that it does not
+// The lies of a traitor with the habit falseLeases. Most make it count for objects that it does not
 // watch; the rest try to empty the caches.
 
-// breaksPromises reports whether a traitor shows a change that it promised to hold back.
-func (n *node) breaksPromises() bool {
-	return n.traitor != nil && n.traitor.has[falsePromises] && n.traitor.rng.IntN(2) == 0
+// breaksLeases reports whether a traitor shows a change that it promised to hold back.
+func (n *node) breaksLeases() bool {
+	return n.traitor != nil && n.traitor.has[falseLeases] && n.traitor.rng.IntN(2) == 0
 }
 
 func (t *traitor) twistLease(m *wire.Lease) *wire.Lease {

@@ -71,7 +71,7 @@ func (t *traitor) sendSeal(d departure, m *wire.Seal) {
 		if t.falseSeal == nil {
 			l := epoch.Link{Signed: *w.change, Seq: m.Seq, Root: [32]byte(w.plot.lie(m.Seq))}
 			claimed := []wire.Digest{m.Root, wire.Digest(l.Root)}[t.rng.IntN(2)]
-			t.falseSeal = t.seal(&wire.Seal{Replica: m.Replica, Seq: m.Seq, Root: claimed, Signature: l.Seal(m.Replica, t.n.signer()).Signature})
+			t.falseSeal = t.sign(&wire.Seal{Replica: m.Replica, Seq: m.Seq, Root: claimed, Signature: l.Seal(m.Replica, t.n.signer()).Signature})
 		}
 		t.emit(d.to, t.falseSeal, 0)
 	default:

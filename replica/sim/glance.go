@@ -6,19 +6,19 @@ import (
 	"bfsd/replica/wire"
 )
 
-// glances is an episode in which a client answers reads from its copy, as often as it can, while another one changes what
+// glances is an episode in which a client answers reads from its cache, as often as it can, while another one changes what
 // it reads. The first one may be idle, return to an earlier state or not hear of that, some replicas may lag behind,
 // and the power may fail just afterwards.
 func (w *world) glances() {
 	reader, writer := w.clients[0], w.clients[len(w.clients)-1]
-	if reader.follower == nil || reader == writer || !reader.served || !writer.served {
+	if reader.cache == nil || reader == writer || !reader.served || !writer.served {
 		return
 	}
 	defer func() {
-		reader.follower.open = false
+		reader.cache.open = false
 		w.reconnect()
 	}()
-	holds := reader.follower.leased
+	holds := reader.cache.leased
 	if w.runUntil(w.now+40*w.plan.term, holds); !holds() {
 		return
 	}
@@ -39,8 +39,8 @@ func (w *world) glances() {
 	if reverts {
 		w.revert(reader, key)
 	}
-	reader.follower.open = true
-	reader.follower.glance(key)
+	reader.cache.open = true
+	reader.cache.glance(key)
 	if reverts {
 		w.pass(2 * w.plan.term) // for new leases
 	}
@@ -96,8 +96,8 @@ func (w *world) outrun(s *session) {
 	w.pass(w.plan.term / 2) // for a new lease
 }
 
-// glance answers a read from the copy if it can, again and again.
-func (f *follower) glance(key string) {
+// glance answers a read from the cache if it can, again and again.
+func (f *clientCache) glance(key string) {
 	if !f.open {
 		return
 	}
@@ -106,9 +106,9 @@ func (f *follower) glance(key string) {
 }
 
 // peek does so once.
-func (f *follower) peek(key string) {
+func (f *clientCache) peek(key string) {
 	u, w := f.u, f.u.w
-	if u.follower != f {
+	if u.cache != f {
 		return // its process lies in a snapshot, or has ended (revert.go)
 	}
 	op := []byte("g " + key)

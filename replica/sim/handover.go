@@ -226,8 +226,8 @@ func (u *user) enter(chain *epoch.Chain) {
 	w.tracef("c%d enters epoch %d", u.id, chain.Epoch())
 	u.w, u.chain, u.promised = w, chain, 0
 	u.keys = w.clientKeys(u.id)
-	if u.follower != nil {
-		u.follower.heard = make([]showing, w.plan.n)
+	if u.cache != nil {
+		u.cache.heard = make([]showing, w.plan.n)
 	}
 	for _, s := range u.sessions {
 		s.seen, s.replied, s.answered = 0, 0, 0

@@ -2,7 +2,7 @@ package sim
 
 import "bfsd/replica/wire"
 
-// hinder aims a fault of a storm at the few batches between an order and the end of its epoch, which
+// hinder aims a fault of a storm at the few batches between a change and the end of its epoch, which
 // random faults rarely hit. The storm ends the fault like any other.
 func (w *world) hinder() {
 	rng := w.operator.rng
@@ -18,7 +18,7 @@ func (w *world) hinder() {
 		for _, i := range some {
 			w.net.deafen(w.nodes[i].keys.self, wire.KindPrePrepare, wire.KindPrepare, wire.KindCommit, wire.KindDecided)
 		}
-	case 1: // a view change undoes the order
+	case 1: // a view change undoes the signed change
 		w.deafenAll(wire.KindCommit, wire.KindDecided)
 	case 2:
 		w.deafenAll(wire.KindCheckpoint)
@@ -33,11 +33,11 @@ func (w *world) deafenAll(kinds ...wire.Kind) {
 	}
 }
 
-// holdOn earns promises by answering one recall, and then renews them for a while without letting go.
+// holdOn earns leases by answering one recall, and then renews them for a while without letting go.
 func (r *rogue) holdOn() {
 	trial := r.asked + 1
 	for i := range int64(8) {
 		r.asked++
-		r.askPromises(r.asked, trial, i*i*millisecond)
+		r.askLeases(r.asked, trial, i*i*millisecond)
 	}
 }

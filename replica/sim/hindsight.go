@@ -53,7 +53,7 @@ func (t *traitor) stuff(info pbft.Info) {
 	}
 	to := t.someone()
 	t.say(to, wire.NewPrePrepare(info.View, info.High, t.n.id, t.n.service.Propose(t.n.wall()), requests, make([]bool, len(requests))))
-	t.emit(to.Principal(), t.seal(wire.NewRequestBody(t.n.id, requests, nil)), p.jitter)
+	t.emit(to.Principal(), t.sign(wire.NewRequestBody(t.n.id, requests, nil)), p.jitter)
 }
 
 // echo makes traitors repeat a correct replica's tentative reply, as it is or as a final one: what that replica has executed may yet be
@@ -69,7 +69,7 @@ func (w *world) echo(d departure) {
 		if besieges && l.echoes && w.now < l.ends && !w.plan.siege.silent || t.has[echoing] && !m.ReadOnly {
 			lie := *m
 			lie.Replica, lie.Tentative = id, !besieges && t.rng.IntN(2) == 0
-			t.emit(d.to, t.seal(&lie), 0)
+			t.emit(d.to, t.sign(&lie), 0)
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (in *insider) vouchBriefly(m wire.Vouch) {
 	w, primary := in.t.n.w, m.Replica
 	m.Replica = in.t.n.id
 	in.t.say(primary, &m)
-	withdrawal := in.t.seal(&wire.RequestAck{Replica: m.Replica, Client: m.Client, Slot: m.Slot, Digest: m.Digest})
+	withdrawal := in.t.sign(&wire.RequestAck{Replica: m.Replica, Client: m.Client, Slot: m.Slot, Digest: m.Digest})
 	left := w.plan.f
 	for _, n := range w.nodes {
 		if left > 0 && n.trusted && n.id != primary {

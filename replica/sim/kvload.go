@@ -12,7 +12,7 @@ import (
 func KV() Scenario {
 	return Scenario{
 		Name: "kv",
-		New:  newKV, Copied: true,
+		New:  newKV, Cached: true,
 		Workload: func(rng *rand.Rand, c wire.ClientID, s wire.Slot) Workload {
 			return &kvLoad{rng: rng, name: fmt.Sprintf("%d.%d", c, s), reads: rng.IntN(4), token: rng.IntN(2) == 0}
 		},

@@ -38,7 +38,7 @@ func (l *changeLog) add(op []byte, c change) {
 
 // missed returns the first change of an object after a place that a client's process does not know as
 // its own.
-func (l *changeLog) missed(o lease.Object, since lease.Place, by *follower) (first change, found bool) {
+func (l *changeLog) missed(o lease.Object, since lease.Place, by *clientCache) (first change, found bool) {
 	for _, c := range slices.Backward(l.of[o]) {
 		if c.at.Seq < since.Seq || (c.at.Seq == since.Seq && c.at.Index <= since.Index) {
 			break
@@ -95,7 +95,7 @@ func (c *checker) shows(s shownState, seq wire.Seq) bool {
 
 // replyLeaves notes a trusted replica's reply.
 func (c *checker) replyLeaves(n *node, m *wire.Reply) {
-	if c.w.plan.following && c.nodes[n.id].showing.add(m) {
+	if c.w.plan.caching && c.nodes[n.id].showing.add(m) {
 		c.caches()
 	}
 }
@@ -112,7 +112,7 @@ func (c *checker) caches() {
 // cache checks the replicas that count for the objects in a client's cache. A reply to another client
 // shows a change when it leaves, and one to this client when it arrives.
 func (c *checker) cache(u *user) {
-	f := u.follower
+	f := u.cache
 	if f == nil || f.leases == nil {
 		return
 	}

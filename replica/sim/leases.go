@@ -9,13 +9,13 @@ import (
 	"bfsd/replica/wire"
 )
 
-// Some clients of the key-value store follow the group: they answer reads from a cache
+// Some clients of the key-value store hold leases: they answer reads from a cache
 // (replica/lease). The checkers treat these answers like those of replicas, and leasecheck.go checks
 // each replica that a cache relies on. The simulator runs one thing at a time, so the leases need no
 // mutex.
 
-// follower is a client's cache.
-type follower struct {
+// clientCache is a client's cache.
+type clientCache struct {
 	u    *user
 	open bool // it is looked at all the time (glance.go)
 
@@ -49,27 +49,27 @@ const (
 )
 
 // configure empties the cache for a new process.
-func (f *follower) configure(cfg *client.Config) {
+func (f *clientCache) configure(cfg *client.Config) {
 	u := f.u
-	*f = follower{u: u, open: f.open, values: make(map[lease.Object][]byte), heard: make([]showing, u.w.plan.n)}
+	*f = clientCache{u: u, open: f.open, values: make(map[lease.Object][]byte), heard: make([]showing, u.w.plan.n)}
 	f.rate = (u.own.Float64() - 0.5) * u.w.plan.drift
 	f.capacity, f.tidy = 1<<(1+u.own.IntN(4)), u.own.IntN(2) == 0
 	cfg.Clock = f.now
 }
 
 // attach connects the cache to its process's client.
-func (f *follower) attach(c *client.Client) {
+func (f *clientCache) attach(c *client.Client) {
 	f.leases = c.Leases()
 	f.ledger = &f.leases.Ledger
 }
 
-func (f *follower) now() int64 { return f.u.w.now - f.stood + int64(float64(f.u.w.now)*f.rate) }
+func (f *clientCache) now() int64 { return f.u.w.now - f.stood + int64(float64(f.u.w.now)*f.rate) }
 
 // leased asks for leases if that is due, and reports whether a quorum of them is in force.
-func (f *follower) leased() bool { return f.leases.Renew() }
+func (f *clientCache) leased() bool { return f.leases.Renew() }
 
 // answer answers a read from the cache, if it may.
-func (f *follower) answer(op []byte) (value []byte, ok bool) {
+func (f *clientCache) answer(op []byte) (value []byte, ok bool) {
 	if !f.leased() {
 		return nil, false
 	}
@@ -90,13 +90,13 @@ func (f *follower) answer(op []byte) (value []byte, ok bool) {
 }
 
 // hit counts an answer from the cache.
-func (f *follower) hit() {
-	f.u.w.stats.Followed++
+func (f *clientCache) hit() {
+	f.u.w.stats.Cached++
 	f.u.w.stats.cached[watchedHit]++
 }
 
 // ask returns the operation by which a read goes to the replicas: the same, or one that sets no watch.
-func (f *follower) ask(op []byte) []byte {
+func (f *clientCache) ask(op []byte) []byte {
 	verb, key, _ := parseKV(op)
 	if verb != 'g' {
 		return op
@@ -108,7 +108,7 @@ func (f *follower) ask(op []byte) []byte {
 }
 
 // result takes the result of a call into the cache.
-func (f *follower) result(s *session) {
+func (f *clientCache) result(s *session) {
 	if s.isRead {
 		f.learn(s.op, &s.out)
 	} else {
@@ -123,7 +123,7 @@ func (f *follower) result(s *session) {
 }
 
 // learn takes the result of a read. That of a plain one is a part, like the contents of a file.
-func (f *follower) learn(op []byte, out *client.Outcome) {
+func (f *clientCache) learn(op []byte, out *client.Outcome) {
 	verb, key, plain := parseKV(op)
 	placed := !out.Ordered || out.Effects != nil
 	o, take := object(key), false
@@ -141,7 +141,7 @@ func (f *follower) learn(op []byte, out *client.Outcome) {
 }
 
 // apply takes the effects of the client's own change.
-func (f *follower) apply(op []byte, out *client.Outcome) {
+func (f *clientCache) apply(op []byte, out *client.Outcome) {
 	if f.ledger.Done(out.Slot, touches(op), out.At, out.Effects != nil) {
 		clear(f.values)
 		return
@@ -162,7 +162,7 @@ func (f *follower) apply(op []byte, out *client.Outcome) {
 	}
 }
 
-func (f *follower) changed(o lease.Object, out *client.Outcome) lease.Verdict {
+func (f *clientCache) changed(o lease.Object, out *client.Outcome) lease.Verdict {
 	_, had := f.values[o]
 	verdict := f.leases.Changed(o, out.At, out.Watch, f.now())
 	if !had && f.leases.Use(o, f.now()) == lease.Fresh {
@@ -171,7 +171,7 @@ func (f *follower) changed(o lease.Object, out *client.Outcome) lease.Verdict {
 	return verdict
 }
 
-func (f *follower) void(o lease.Object) {
+func (f *clientCache) void(o lease.Object) {
 	f.ledger.Void(o)
 	delete(f.values, o)
 }

@@ -7,9 +7,9 @@ import (
 	"bfsd/replica/wire"
 )
 
-// After a restart, a replica has yet to execute again what it has shown to clients. A promise from before that would let
-// others read copies without these changes.
-func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T) {
+// After a restart, a replica has yet to execute again what it has shown to clients. A lease from before that would let
+// others read caches without these changes.
+func TestARestartedReplicaGrantsNoLeaseBeforeItHasExecutedItsLog(t *testing.T) {
 	p := calmPlan(1)
 	p.sync, p.term = 0, 50*millisecond
 	p.core.NoTentative, p.core.CheckpointInterval = true, 500 // so it executes its log when the others have committed it again
@@ -36,7 +36,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 		return false
 	}
 	if !promises() {
-		t.Error("it promises nothing although it has executed everything")
+		t.Error("it grants nothing although it has executed everything")
 	}
 	for _, n := range w.nodes {
 		n.crash()
@@ -45,7 +45,7 @@ func TestARestartedReplicaPromisesNothingBeforeItHasExecutedItsLog(t *testing.T)
 		t.Fatalf("it has executed its log up to %d without the others", n.driver.Info().Executed)
 	}
 	if promises() {
-		t.Errorf("it makes promises at batch %d, after it has shown batch %d", n.driver.Info().Executed, w.check.reached)
+		t.Errorf("it grants leases at batch %d, after it has shown batch %d", n.driver.Info().Executed, w.check.reached)
 	}
 }
 

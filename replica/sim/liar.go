@@ -165,11 +165,11 @@ func (l *liar) sends(d departure) {
 	switch m := d.msg.(type) {
 	case *wire.ViewChange:
 		if m.Replica == l.t.n.id && l.bare {
-			frame = l.t.seal(&wire.ViewChange{View: m.View, Stable: m.Stable, Checkpoints: m.Checkpoints, Replica: m.Replica})
+			frame = l.t.sign(&wire.ViewChange{View: m.View, Stable: m.Stable, Checkpoints: m.Checkpoints, Replica: m.Replica})
 		}
 	case *wire.PrePrepare:
 		if l.differs && l.w.plot.victims[d.to.ID] {
-			frame = l.t.seal(wire.NewPrePrepare(m.View, m.Seq, m.Replica, m.Choice, nil, nil))
+			frame = l.t.sign(wire.NewPrePrepare(m.View, m.Seq, m.Replica, m.Choice, nil, nil))
 		}
 	case *wire.NewView:
 		delay = l.delay + l.tarries
@@ -180,19 +180,19 @@ func (l *liar) sends(d departure) {
 		if l.ahead > 0 { // so a client needs the late replies
 			lie := *m
 			lie.Watching = wire.Watching{Table: l.t.n.incarnation, Recalls: uint64(l.ahead)}
-			frame = l.t.seal(&lie)
+			frame = l.t.sign(&lie)
 		}
 	case *wire.Lease:
 		if l.ahead > 0 {
 			lie := *m
 			lie.Recalls += uint64(l.ahead) + m.Number
-			frame = l.t.seal(&lie)
+			frame = l.t.sign(&lie)
 		}
 	case *wire.Promise:
 		if l.ahead > 0 {
 			lie := *m
 			lie.Changed += l.ahead
-			frame = l.t.seal(&lie)
+			frame = l.t.sign(&lie)
 		}
 	}
 	l.t.emit(d.to, frame, delay)

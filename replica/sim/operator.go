@@ -144,13 +144,13 @@ func (o *operator) offers(w *world, l *epoch.Ledger) (op []byte) {
 	return op
 }
 
-// addLoad lets most clients work across the end of the epoch, and those with a cache hold promises.
+// addLoad lets most clients work across the end of the epoch, and those with a cache hold leases.
 func (o *operator) addLoad() {
 	for _, u := range o.clients {
 		if u.served && o.rng.IntN(4) > 0 {
 			u.work(1 + o.rng.IntN(3))
 		}
-		if f := u.follower; f != nil && u.served {
+		if f := u.cache; f != nil && u.served {
 			for range 8 {
 				u.w.after(o.rng.Int64N(100*millisecond), func() { f.peek(fmt.Sprintf("k%d", o.rng.IntN(kvKeys))) })
 			}

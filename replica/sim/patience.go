@@ -40,7 +40,7 @@ func (w *world) patience() int64 {
 		}
 	}
 	patience := serviceTimeouts*t<<faulty + serviceRetries*w.plan.requestTimeout
-	if w.plan.following {
+	if w.plan.caching {
 		patience += 2 * w.plan.term // for a client that does not let go
 	}
 	return patience

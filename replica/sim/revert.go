@@ -17,10 +17,10 @@ func (w *world) revert(u *user, key string) {
 	}
 	w.pass(w.plan.term * 6 / 5)
 	w.tracef("c%d is saved", u.id)
-	saved, cache, savedAt := *u, u.follower, w.now
-	u.follower = nil
+	saved, cache, savedAt := *u, u.cache, w.now
+	u.cache = nil
 	if u.own.IntN(2) == 0 {
-		u.follower = &follower{u: u}
+		u.cache = &clientCache{u: u}
 	}
 	u.boot()
 	for range 1 + u.own.IntN(3) {
@@ -33,7 +33,7 @@ func (w *world) revert(u *user, key string) {
 	w.tracef("c%d returns to its snapshot", u.id)
 	w.noteFault()
 	w.stats.cached[revertedClient]++
-	u.calls, u.used, u.follower = saved.calls, saved.used, cache
+	u.calls, u.used, u.cache = saved.calls, saved.used, cache
 	cache.stood += w.now - savedAt
 	cache.forgotten = wire.Seq(len(w.check.agreed))
 	if u.own.IntN(2) == 0 {

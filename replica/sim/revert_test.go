@@ -12,7 +12,7 @@ func TestAClientThatReturnsToAnEarlierStateReadsCurrentValues(t *testing.T) {
 	for seed := range uint64(20) {
 		p := calmPlan(1)
 		p.calmDown()
-		p.following, p.episodes = true, []episode{glancing, glancing, glancing}
+		p.caching, p.episodes = true, []episode{glancing, glancing, glancing}
 		stats, failure := run(Options{Seed: seed, Scenario: KV()}, p)
 		if failure != nil {
 			t.Fatalf("seed %d: %v", seed, failure)

@@ -12,7 +12,7 @@ type rogue struct {
 	faultyClient
 	rng     *rand.Rand
 	number  uint64
-	asked   uint64   // promises
+	asked   uint64   // leases
 	watcher *watcher // nil: it asks with FOLLOW
 	old     [][]byte // frames that it sent
 	stopped bool
@@ -26,7 +26,7 @@ func newRogue(w *world, index int, seed uint64) *rogue {
 	r.rng = stream(seed, streamClients+uint64(r.id))
 	// Only in a storm do calls have no bound that several leases in a row would break.
 	storm := len(w.plan.episodes) == 0 && !w.plan.harmless && !w.plan.crowd
-	if storm && w.plan.following && w.scenario.Copied && r.rng.IntN(3) > 0 {
+	if storm && w.plan.caching && w.scenario.Cached && r.rng.IntN(3) > 0 {
 		r.watcher = newWatcher(r.faultyClient, r.rng, r.next)
 	}
 	if w.plan.crowd {
@@ -50,9 +50,9 @@ func (r *rogue) act() {
 	if r.watcher != nil {
 		r.watcher.renew()
 		r.watcher.watch(r.rng.IntN(watchedKeys), 0)
-	} else if r.w.plan.following && r.rng.IntN(4) == 0 {
+	} else if r.w.plan.caching && r.rng.IntN(4) == 0 {
 		r.asked++
-		r.askPromises(r.asked, 0, 0) // it never lets go, so others wait until the promises end
+		r.askLeases(r.asked, 0, 0) // it never lets go, so others wait until the leases end
 	}
 	if r.w.plan.squeezing && r.rng.IntN(2) == 0 {
 		r.squeeze()

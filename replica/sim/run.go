@@ -54,7 +54,7 @@ type Stats struct {
 	Carried            int64             // requests that a replica passed on to others
 	Restarts           int64             // of clients
 	Overtaken          int64             // calls without a result, because an earlier process's request came late
-	Followed           int64             // reads that a client answered from its copy
+	Cached             int64             // reads that a client answered from its cache
 	Tips               int64             // false read results that agree with some correct replicas and not with others
 	Overflows          int64             // lies to a rejoining replica about numbers that overflow
 	Roster             int64             // restarts with another list of clients

@@ -15,8 +15,8 @@ type Scenario struct {
 	New func() replica.Service
 	// Workload makes the operations of one slot of a correct client. rng belongs to the slot.
 	Workload func(rng *rand.Rand, c wire.ClientID, s wire.Slot) Workload
-	// Copied says that the operations are those of KV, so clients can keep copies (leases.go).
-	Copied bool
+	// Cached says that the operations are those of KV, so clients can keep caches (leases.go).
+	Cached bool
 	// Rogue makes an operation of a faulty client.
 	Rogue func(rng *rand.Rand) []byte
 	// Check adds checks of the correct clients' history to the general ones; nil: none. It returns a description of the
@@ -43,6 +43,6 @@ type Operation struct {
 	Ordered  bool // Result came from ordered replies
 	Invoked  int64
 	Returned int64
-	placed   wire.Seq // the batch with the effects that the client has taken into its copy; 0: it has taken none
+	placed   wire.Seq // the batch with the effects that the client has taken into its cache; 0: it has taken none
 	reached  wire.Seq // no replica had executed a later batch when the operation returned
 }

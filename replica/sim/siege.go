@@ -46,7 +46,7 @@ const (
 	liars     scheme = "liars"         // faulty replicas that react: liar.go
 	twins     scheme = "twins"         // two copies of each faulty replica: twins.go
 	courted   scheme = "courted"       // faulty clients whose requests convince some replicas only: courtier.go
-	clinged   scheme = "clinging"      // many faulty clients that follow the group and never let go: clinging.go
+	clinged   scheme = "clinging"      // many faulty clients that take leases and never let go: clinging.go
 	delayed   scheme = "late-carriers" // replicas that pass large requests on late: latecarrier.go
 	hoarded   scheme = "hoarding"      // a client that leaves large requests behind: hoarding.go
 	slandered scheme = "slander"       // a client that makes a correct primary look slow: courtier.go
@@ -60,7 +60,7 @@ const (
 	siegeStop    = 600 * millisecond // that all calls may stop, however many replicas are faulty
 	siegePeace   = 3 * second / 2    // that the group is watched after the faulty replicas have fallen silent
 	siegeRest    = 5 * millisecond   // the average time between a client's calls
-	siegeCopies  = 20 * second       // after which a client may use its copy again
+	siegeCaches  = 20 * second       // after which a client may use its cache again
 	siegeLooks   = 20 * millisecond  // between looks at the clients
 )
 
@@ -91,7 +91,7 @@ func (p *plan) drawSiege(o Options) {
 	case s.has(crowded):
 		p.rogues, p.core.Slots = crowdSize, 1
 	case s.has(delayed):
-		p.carrying, p.following, p.core.InlineBytes, s.length = true, false, 1, 8*second
+		p.carrying, p.caching, p.core.InlineBytes, s.length = true, false, 1, 8*second
 	case s.has(hoarded):
 		p.core.Slots, p.clients = hoardSlots, 1
 	case s.has(slandered):
@@ -162,7 +162,7 @@ func (w *world) besiege() {
 	w.pass(siegePeace)
 	s.judge()
 	s.work(0)
-	s.judgeCopies()
+	s.judgeCaches()
 	if s.hoard != nil {
 		s.hoard.judge()
 	}
@@ -246,16 +246,16 @@ func (s *siege) judge() {
 	s.judged = s.w.now
 }
 
-// judgeCopies fails the run if a client that follows the group cannot answer reads from its copy soon after the siege.
-func (s *siege) judgeCopies() {
+// judgeCaches fails the run if a caching client cannot answer reads from its cache soon after the siege.
+func (s *siege) judgeCaches() {
 	u, w := s.w.clients[0], s.w
-	if u.follower == nil {
+	if u.cache == nil {
 		return
 	}
-	before, end := w.stats.Followed, w.now+siegeCopies
-	for w.failure == nil && w.stats.Followed == before {
+	before, end := w.stats.Cached, w.now+siegeCaches
+	for w.failure == nil && w.stats.Cached == before {
 		if w.now > end {
-			w.fail("client %d has answered no read from its copy for %d s, although nobody changes anything", u.id, siegeCopies/second)
+			w.fail("client %d has answered no read from its cache for %d s, although nobody changes anything", u.id, siegeCaches/second)
 		}
 		u.sessions[0].wish("g k0", true)
 		w.pass(20 * millisecond)

@@ -32,7 +32,7 @@ const (
 	slothTimeouts  = 16               // that each slow primary may cost
 	slothTolerated = 12 * millisecond // the time of a call with a delay that the others tolerate, without that of disks
 	slothLoads     = 4                // a cold batch takes its time, and backups excuse the primary for three times as long
-	slothRecall    = 3 * millisecond  // the time in which a client lets go of its copy
+	slothRecall    = 3 * millisecond  // the time in which a client lets go of its cache
 )
 
 func (w *world) newSloth() *sloth {
@@ -102,7 +102,7 @@ func (w *world) dawdle() {
 	w.addOperations(each)
 	w.awaitResults()
 	tolerated := slothTolerated + 3*w.plan.sync
-	if w.plan.following {
+	if w.plan.caching {
 		tolerated += slothRecall
 	}
 	limit := int64(each)*tolerated + slothTimeouts*int64(len(slow))*w.plan.core.ViewChangeTimeout

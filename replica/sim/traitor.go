@@ -39,7 +39,7 @@ const (
 	voiding
 	tipping
 	badCarrying
-	falsePromises
+	falseLeases
 	reopening
 	echoing
 	relaying
@@ -56,7 +56,7 @@ var habits = [...]string{
 	falseStatus: "false-status", falseDecisions: "false-decisions", falseVouchers: "false-vouchers", forgedRequests: "forged-requests",
 	badChoices: "bad-choices", replaying: "replaying", garbling: "garbling",
 	impersonating: "impersonating", plotting: "plotting", voiding: "voiding", tipping: "tipping", badCarrying: "bad-carrying",
-	falsePromises: "false-promises", reopening: "reopening", echoing: "echoing", relaying: "relaying", stuffing: "stuffing", falseNumbers: "false-numbers",
+	falseLeases: "false-promises", reopening: "reopening", echoing: "echoing", relaying: "relaying", stuffing: "stuffing", falseNumbers: "false-numbers",
 	reminding: "reminding",
 }
 
@@ -138,7 +138,7 @@ func (t *traitor) sends(d departure) {
 	}
 	frame := d.frame
 	if m := t.twist(d.to, d.msg); m != nil {
-		frame = t.seal(m)
+		frame = t.sign(m)
 	}
 	if pp, ok := d.msg.(*wire.PrePrepare); ok {
 		t.proposal = pp
@@ -165,12 +165,12 @@ func (t *traitor) emit(to wire.Principal, frame []byte, delay int64) {
 // say sends a message that the traitor made up.
 func (t *traitor) say(to wire.ReplicaID, m wire.Message) {
 	if !t.has[mute] {
-		t.emit(to.Principal(), t.seal(m), 0)
+		t.emit(to.Principal(), t.sign(m), 0)
 	}
 }
 
 func (t *traitor) sayAll(m wire.Message) {
-	frame := t.seal(m)
+	frame := t.sign(m)
 	for i := range t.n.w.plan.n {
 		if to := wire.ReplicaID(i); to != t.n.id && !t.has[mute] {
 			t.emit(to.Principal(), frame, 0)
@@ -178,7 +178,7 @@ func (t *traitor) sayAll(m wire.Message) {
 	}
 }
 
-func (t *traitor) seal(m wire.Message) []byte { return must(t.n.verifier.Sign(m)).Raw() }
+func (t *traitor) sign(m wire.Message) []byte { return must(t.n.verifier.Sign(m)).Raw() }
 
 // tick sends unprompted messages.
 func (t *traitor) tick() {
@@ -280,7 +280,7 @@ func (t *traitor) usurp(v wire.View) {
 			continue
 		}
 		vc := &wire.ViewChange{View: v, Checkpoints: []wire.CheckpointRef{{}}, Replica: other.id}
-		other.traitor.seal(vc)
+		other.traitor.sign(vc)
 		m.ViewChanges = append(m.ViewChanges, vc)
 	}
 	t.sayAll(m)

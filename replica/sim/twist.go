@@ -43,17 +43,17 @@ func (t *traitor) twist(to wire.Principal, m wire.Message) wire.Message {
 			return &wire.Rules{Replica: m.Replica, Supported: near(), Bound: near(), Agreed: near()}
 		}
 	case *wire.Promise:
-		if t.has[falsePromises] {
+		if t.has[falseLeases] {
 			lie := *m
 			lie.Changed, lie.Recall = wire.Seq(t.rng.IntN(2))*m.Changed, t.rng.IntN(2) == 0
 			return &lie
 		}
 	case *wire.Lease:
-		if t.has[falsePromises] {
+		if t.has[falseLeases] {
 			return t.twistLease(m)
 		}
 	case *wire.Reply:
-		if t.does(falsePromises, 2) {
+		if t.does(falseLeases, 2) {
 			return t.twistWatching(m)
 		}
 		if t.does(falseNumbers, 4) {

@@ -36,19 +36,19 @@ type user struct {
 	skew     int64    // of its clock
 	used     []uint64 // by slot: its last request number
 	calls    *client.Client
-	lastLink *chain.Link // of its last change; may be nil
-	follower *follower   // nil: it asks the replicas for everything
-	running  *session    // whose call runs at this moment
-	moved    bool        // a call has done something
+	lastLink *chain.Link  // of its last change; may be nil
+	cache    *clientCache // nil: it asks the replicas for everything
+	running  *session     // whose call runs at this moment
+	moved    bool         // a call has done something
 }
 
 func newUser(w *world, id wire.ClientID, seed uint64) *user {
 	u := &user{w: w, id: id, rng: stream(seed, streamClients+uint64(id)), slots: make([]*session, w.plan.slots), served: true}
 	u.keys = w.clientKeys(id)
 	u.chain = epoch.Begin(w.cluster)
-	u.own = stream(seed, streamFollowers+uint64(id))
-	if w.plan.following && w.scenario.Copied && u.own.IntN(4) > 0 {
-		u.follower = &follower{u: u}
+	u.own = stream(seed, streamCaches+uint64(id))
+	if w.plan.caching && w.scenario.Cached && u.own.IntN(4) > 0 {
+		u.cache = &clientCache{u: u}
 	}
 	if w.plan.carrying {
 		u.carries = ^uint64(0)
@@ -79,8 +79,8 @@ func (u *user) boot() {
 	if p.carrying {
 		cfg.Carries = func(r wire.Principal) bool { return u.carries>>r.ID&1 != 0 }
 	}
-	if u.follower != nil {
-		u.follower.configure(&cfg)
+	if u.cache != nil {
+		u.cache.configure(&cfg)
 	}
 	c, err := client.New(cfg)
 	if err != nil {
@@ -88,8 +88,8 @@ func (u *user) boot() {
 		return
 	}
 	u.calls = c
-	if u.follower != nil {
-		u.follower.attach(c)
+	if u.cache != nil {
+		u.cache.attach(c)
 	}
 }
 
@@ -154,8 +154,8 @@ func (u *user) noteReply(from wire.Principal, frame []byte) {
 	}
 	m, _ := wire.Decode(frame) // traitors send garbage
 	if r, ok := m.(*wire.Reply); ok && int64(r.Slot) < int64(len(u.slots)) {
-		if u.follower != nil && u.w.nodes[from.ID].trusted {
-			u.follower.heard[from.ID].add(r)
+		if u.cache != nil && u.w.nodes[from.ID].trusted {
+			u.cache.heard[from.ID].add(r)
 		}
 		if s := u.slots[r.Slot]; s != nil && s.number == r.Number {
 			if s.answered |= 1 << from.ID; !r.ReadOnly {
@@ -255,7 +255,7 @@ func (s *session) begin() {
 
 // consult answers the operation from the client's cache, or prepares it for the replicas.
 func (s *session) consult() (value []byte, cached bool) {
-	f := s.u.follower
+	f := s.u.cache
 	if f == nil {
 		return nil, false
 	}
@@ -292,7 +292,7 @@ func (s *session) resume() {
 		return
 	}
 	s.u.w.check.counts(s.u, "replies", s.answered)
-	if f := s.u.follower; f != nil {
+	if f := s.u.cache; f != nil {
 		f.result(s)
 		s.u.w.check.cache(s.u)
 		s.u.w.check.described(s.at, s.out)
@@ -305,7 +305,7 @@ func (s *session) giveUp() {
 	s.u.w.tracef("c%d/%d #%d: %v", s.u.id, s.index, s.number, s.err)
 	s.u.w.stats.Overtaken++
 	s.u.w.check.overtaken(&s.u.w.check.history[s.at])
-	if f := s.u.follower; f != nil && !s.isRead {
+	if f := s.u.cache; f != nil && !s.isRead {
 		f.ledger.Unclear(s.out.Slot, touches(s.op))
 	}
 	s.open = false

@@ -83,9 +83,9 @@ const (
 	streamFaults
 	streamLater
 	streamOperator
-	streamNodes     = 1000
-	streamClients   = 2000
-	streamFollowers = 3000
+	streamNodes   = 1000
+	streamClients = 2000
+	streamCaches  = 3000
 )
 
 func (w *world) schedule(e event) {

@@ -75,7 +75,7 @@ func TestNothingChangesAfterAFailedWrite(t *testing.T) {
 		t.Errorf("clearing a doubt after a failed write: %v, want the reason", err)
 	}
 	if err := s.Require(2); err == nil || s.Required() != 0 {
-		t.Errorf("requiring rules after a failed write: %v, and the store requires version %d", err, s.Required())
+		t.Errorf("requiring a level after a failed write: %v, and the store requires level %d", err, s.Required())
 	}
 }
 

@@ -8,11 +8,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// ErrLevel is returned by Open for a store that needs newer rules than the caller supports.
+// ErrLevel is returned by Open for a store that needs a newer feature level than the caller supports.
 var ErrLevel = errors.New("its group uses newer rules")
 
-// Require durably records the version of the service's rules that builds must support to open this store. Builds
-// without such versions see an unknown format and refuse it as well. With the caller's own version, no earlier build can open the store any more,
+// Require durably records the feature level that builds must support to open this store. Builds
+// without levels see an unknown format and refuse it as well. With the caller's own level, no earlier build can open the store any more,
 // and it begins to use blocks.
 func (s *Store) Require(level uint32) error {
 	s.requiring <- struct{}{}
@@ -38,7 +38,7 @@ func (s *Store) Require(level uint32) error {
 	return s.openBlocks(false)
 }
 
-// Required returns the recorded version; 0: none.
+// Required returns the recorded level; 0: none.
 func (s *Store) Required() uint32 { return s.required.Load() }
 
 // readFormat decodes the value of prefixFormat; false if the format is not this build's.

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A build that does not support its group's rules must refuse the store and leave it unchanged.
-func TestAStoreNeedsTheRulesOfItsGroup(t *testing.T) {
+// A build that does not support its group's level must refuse the store and leave it unchanged.
+func TestAStoreNeedsTheLevelOfItsGroup(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, fs, Disk)
 	appendRecords(t, s, 1, 2)
@@ -42,7 +42,7 @@ func TestAStoreNeedsTheRulesOfItsGroup(t *testing.T) {
 	}
 }
 
-// Commit ee8dc4c accepts only this exact value, so it still opens stores of groups with the first rules and refuses all
+// Commit ee8dc4c accepts only this exact value, so it still opens stores of groups at level 1 and refuses all
 // others.
 func TestTheFormatThatEarlierBuildsAccept(t *testing.T) {
 	s := open(t, vfs.NewMem(), Disk)
@@ -62,7 +62,7 @@ func TestTheFormatThatEarlierBuildsAccept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := read(); bytes.Equal(got, []byte{2}) {
-		t.Error("a store that needs later rules looks like one that does not")
+		t.Error("a store that needs a later level looks like one that does not")
 	}
 	for _, wrong := range [][]byte{nil, {1}, {2, 0}, {2, 0, 0, 0, 3, 0}} {
 		if _, ok := readFormat(wrong); ok {

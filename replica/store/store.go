@@ -27,7 +27,7 @@ type Options struct {
 	Log      *slog.Logger
 	ReadOnly bool   // look only; there must be a store
 	FS       vfs.FS // nil: the operating system's; tests give one that crashes
-	// FeatureLevel is the newest version of the service's rules that the caller supports. A store that requires a newer one is
+	// FeatureLevel is the newest level that the caller supports. A store that requires a newer one is
 	// refused (Require). 0: not checked.
 	FeatureLevel uint32
 	// Epoch is the caller's. A store of an earlier one enters it (EnterEpoch), and one of a later one
@@ -56,7 +56,7 @@ type Options struct {
 type Store struct {
 	dir        string
 	durability Durability
-	level      uint32 // Options.Rules
+	level      uint32 // Options.FeatureLevel
 	epoch      uint64 // of the log
 	blocks     blocks
 	fs         vfs.FS

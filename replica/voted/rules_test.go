@@ -100,7 +100,7 @@ func TestUndoTakesOnlyTheStoreWithAllVotes(t *testing.T) {
 		"has a vote in its log":           {[]past{recorded, {present: true, logged: true}}, inPlace},
 		"has lost its log":                {[]past{voter, {present: true, lost: "the log"}}, inPlace},
 		"has lost a log without votes":    {[]past{recorded, {present: true, lost: "the log"}}, first},
-		"lacks only the imported files":   {[]past{voter, {present: true, lost: observe.NoGenesis}}, first},
+		"lacks only the restored files":   {[]past{voter, {present: true, lost: observe.NoGenesis}}, first},
 		"is new":                          {[]past{voter, {present: true}}, first},
 		"is half made":                    {[]past{voter, {present: true, unborn: true}}, first},
 		"is damaged":                      {[]past{recorded, {present: true, damaged: true}}, "set it aside first"},

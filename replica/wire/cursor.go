@@ -180,7 +180,7 @@ func decodeRequestAck(b []byte) (Message, error) {
 	return (*RequestAck)(m.(*Vouch)), err
 }
 
-// The fields of a REPLY, without and with its parts for clients that follow.
+// The fields of a REPLY, without and with its parts for clients that cache.
 const (
 	replyFields          = 12
 	replyFieldsFollowing = replyFields + 3

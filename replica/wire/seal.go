@@ -3,7 +3,7 @@ package wire
 import "fmt"
 
 // Seal is SEAL: the sender's epoch has ended at a checkpoint, which it has stored (replica/seal.go).
-// The signature also covers the order in that state, so only a replica with the state can verify it.
+// The signature also covers the signed change in that state, so only a replica with the state can verify it.
 type Seal struct {
 	Replica   ReplicaID
 	Seq       Seq

@@ -87,7 +87,7 @@ func ReadReplicaKeys(cluster *config.Cluster, id wire.ReplicaID, dir, keyFile, p
 	switch err := k.read(given, cluster, passphraseFile); {
 	case err == nil:
 		h.given = given
-	case !errors.Is(err, fs.ErrNotExist) || IsEncrypted(keyFile) || len(h.made) == 0 && h.past == past{}:
+	case !errors.Is(err, fs.ErrNotExist) || IsEncrypted(keyFile) || (len(h.made) == 0 && h.past == past{}):
 		return nil, err
 	}
 	k.held.Store(&h)

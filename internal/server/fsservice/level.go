@@ -11,14 +11,14 @@ import (
 	"bfsd/replica"
 )
 
-// A choice is the time (8 bytes) and, if the batch raises the rules, their new version (4 bytes), both big-endian.
+// A choice is the time (8 bytes) and, if the batch raises the feature level, the new one (4 bytes), both big-endian.
 const (
 	choiceTime  = 8
 	choiceRaise = 12
 )
 
 // parseChoice decodes a choice; ok is false if it is invalid. The only invalid choice is the empty one of a null
-// request, which counts as the time 0 without a raise. A raise to the first rules is invalid, and stored logs are
+// request, which counts as the time 0 without a raise. A raise to level 1 is invalid, and stored logs are
 // replayed so.
 func parseChoice(choice []byte) (now uint64, raise fsop.FeatureLevel, ok bool) {
 	switch len(choice) {
@@ -33,19 +33,19 @@ func parseChoice(choice []byte) (now uint64, raise fsop.FeatureLevel, ok bool) {
 	return 0, 0, false
 }
 
-// levels are the versions of the rules that node and service agree on.
+// levels are the feature levels that node and service agree on.
 type levels struct {
 	inForce  atomic.Uint32     // a copy of the state's, for other goroutines
 	proposed atomic.Uint32     // AllowLevel
 	voted    fsop.FeatureLevel // AllowLevel
 
-	// An upgrade must not lock out a mount unasked. So the rules stay below fsop.LevelClosed until an
+	// An upgrade must not lock out a mount unasked. So the level stays below fsop.LevelClosed until an
 	// operator has said whom the exports of earlier releases keep.
 	undecided atomic.Bool
 	policy    uint64 // the version of the export policy that undecided is about
 }
 
-// next is the version that this replica proposes. The oldest one needs no agreement, for every
+// next is the level that this replica proposes. The oldest one needs no agreement, for every
 // release beside which this one runs supports it. So old data open while a replica is missing.
 func (r *levels) next() uint32 { return max(r.proposed.Load(), uint32(fsop.LevelOldest)) }
 
@@ -64,7 +64,7 @@ func (r *levels) check(raise fsop.FeatureLevel) error {
 	return nil
 }
 
-// noteLevel copies the version in force for goroutines that may not read the state.
+// noteLevel copies the level in force for goroutines that may not read the state.
 func (s *Service) noteLevel() {
 	policy := s.fs.Policy()
 	s.levels.policy = policy.Version
@@ -99,7 +99,7 @@ func (s *Service) AllowLevel(propose, accept uint32) {
 	s.levels.voted = fsop.FeatureLevel(accept)
 }
 
-// LevelAwaitsBatch reports whether newer rules take effect with the next batch. It is safe on any goroutine.
+// LevelAwaitsBatch reports whether a newer level takes effect with the next batch. It is safe on any goroutine.
 func (s *Service) LevelAwaitsBatch() bool { return s.levels.next() > s.levels.inForce.Load() }
 
 // ChoiceLevel implements replica.Service.
@@ -114,13 +114,13 @@ func (s *Service) SkipsSlots(choice []byte) bool { return s.levelOf(choice) < fs
 // StaysBelowFloor implements replica.Service.
 func (s *Service) StaysBelowFloor(choice []byte) bool { return s.levelOf(choice) < fsop.LevelOldest }
 
-// levelOf returns the version by which the next batch executes. A raise counts from its own batch on,
+// levelOf returns the level at which the next batch executes. A raise counts from its own batch on,
 // so the answer is the same before and after that executes.
 func (s *Service) levelOf(choice []byte) fsop.FeatureLevel {
 	return fsop.FeatureLevel(max(s.FeatureLevel(), s.ChoiceLevel(choice)))
 }
 
-// levelError tells the node that a state's rules are the reason why it cannot be used.
+// levelError tells the node that a state's level is the reason why it cannot be used.
 func levelError(err error) error {
 	if _, unsupported := errors.AsType[*fsop.LevelError](err); unsupported {
 		return fmt.Errorf("%w: %w", replica.ErrLevel, err)

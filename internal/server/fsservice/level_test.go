@@ -17,7 +17,7 @@ func raising(now int64, level uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(now)), level)
 }
 
-func TestAPrimaryRaisesTheRulesOnlyAsFarAsAllowed(t *testing.T) {
+func TestAPrimaryRaisesTheLevelOnlyAsFarAsAllowed(t *testing.T) {
 	s := New(fsstate.New(fsstate.Config{FeatureLevel: fsop.LevelOldest}), time.Second)
 	const now, next = int64(1e18), uint32(fsop.LevelOldest + 1)
 	if got := s.Propose(now); len(got) != 8 {
@@ -45,11 +45,11 @@ func TestAPrimaryRaisesTheRulesOnlyAsFarAsAllowed(t *testing.T) {
 }
 
 // Old data open without an agreement on the level, so also while a replica is missing.
-func TestNothingNewExecutesByEarlierRules(t *testing.T) {
+func TestNothingNewExecutesAtEarlierLevels(t *testing.T) {
 	s := New(fsstate.New(fsstate.Config{}), time.Second)
 	read := fsop.EncodeOp(&fsop.Op{Args: &fsop.Resolve{Path: "/"}})
 	if _, ok := s.Query(1, read, true, nil); ok {
-		t.Error("a read is answered by the first rules")
+		t.Error("a read is answered at level 1")
 	}
 	choice := s.Propose(1e18)
 	if err := s.Check(choice, 1e18); err != nil {
@@ -57,7 +57,7 @@ func TestNothingNewExecutesByEarlierRules(t *testing.T) {
 	}
 	s.Execute(1, read, wire.Pages{}, choice)
 	if _, ok := s.Query(1, read, true, nil); !ok || s.FeatureLevel() != uint32(fsop.LevelOldest) {
-		t.Errorf("after one batch the rules are %d; reads are answered: %t", s.FeatureLevel(), ok)
+		t.Errorf("after one batch the level is %d; reads are answered: %t", s.FeatureLevel(), ok)
 	}
 }
 

@@ -20,7 +20,7 @@ type Keeper struct {
 	pages *tree.PageCache
 	step  int // bytes of changes that may be in memory alone
 
-	// LevelOf returns the version of the rules in a part of a state, 0 if it has none. The store is told before it gets that part, because it
+	// LevelOf returns the feature level in a part of a state, 0 if it has none. The store is told before it gets that part, because it
 	// decides by them where pages go.
 	LevelOf func(*tree.Snapshot) uint32
 
