@@ -4,6 +4,9 @@
 // system behind a lock (Local) or a replicated group. Most calls of version 3 are one operation;
 // ARCHITECTURE.md lists the others.
 //
+// The exported names of this package and of those below it may change in any release. Only
+// package files is for other programs.
+//
 // NFS and MOUNT share one port, so a client needs no rpcbind. The lock protocols of version 3 share
 // it too, but clients find them through rpcbind: see packages nlm, nsm and rpcbind. Calls on one
 // connection run concurrently, within the limits of package rpc.
