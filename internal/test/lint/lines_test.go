@@ -9,11 +9,11 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
-	"bfsd/internal/test/releases"
 )
 
-// beforeTheRule is release 0.5. Its dense lines stay until somebody changes them.
-var beforeTheRule = releases.Commit("0.5")
+// beforeTheRule is the last commit that renamed things all over the code. Its dense lines are older than the rule, and
+// stay until somebody changes them.
+const beforeTheRule = "34a5c0fb5067bb6445b28cb440077f5d9bd60e23"
 
 func TestNewLinesTakeOneStepEach(t *testing.T) {
 	const root = "../../.."
