@@ -3,7 +3,7 @@ package fsstate
 import (
 	"fmt"
 
-	records "bfsd/fsstate/internal/auditlog"
+	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/fsck"
 	"bfsd/fsstate/internal/lock"
@@ -28,7 +28,7 @@ func Check(s *Snapshot) []error {
 	v.State.Check(v.Reader, report)
 	fsck.Check(v.View, report)
 	replay.Check(v.Reader, &v.State.Super, report)
-	records.Check(v.auditLog(), report)
+	auditlog.Check(v.auditLog(), report)
 	lock.Check(v.locks(), report)
 	member.Check(v.Reader, report)
 	export.Check(v.Reader, report)

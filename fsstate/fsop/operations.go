@@ -157,12 +157,12 @@ var operations = [KindEnd]operation{
 	KindFill: from(LevelFill, describe[Fill, ObserveResult]("Fill", changesNothing, nil, (*Fill).check)),
 	KindGetACL: from(LevelACL, describe[GetACL, GetACLResult]("GetACL", changesNothing,
 		func(a *GetACL) objects { return objects{&a.Object} }, nil)),
-	KindSetAuditLog: from(LevelAuditLog, describe[SetAuditLog, SetAuditLogResult]("SetHistory", changesRights, nil,
+	KindSetAuditLog: from(LevelAuditLog, describe[SetAuditLog, SetAuditLogResult]("SetAuditLog", changesRights, nil,
 		func(a *SetAuditLog) *OpError {
 			return checkSigned("settings of the history", a.Command, 64, a.Signature)
 		})),
-	KindGetAuditLog:  from(LevelAuditLog, describe[GetAuditLog, GetAuditLogResult]("GetHistory", changesNothing, nil, nil)),
-	KindReadAuditLog: from(LevelAuditLog, describe[ReadAuditLog, ReadAuditLogResult]("ReadHistory", changesNothing, nil, nil)),
+	KindGetAuditLog:  from(LevelAuditLog, describe[GetAuditLog, GetAuditLogResult]("GetAuditLog", changesNothing, nil, nil)),
+	KindReadAuditLog: from(LevelAuditLog, describe[ReadAuditLog, ReadAuditLogResult]("ReadAuditLog", changesNothing, nil, nil)),
 	KindListLocks:    from(LevelAuditLog, describe[ListLocks, ListLocksResult]("ListLocks", changesNothing, nil, nil)),
 	KindListMany: from(LevelAuditLog, describe[ListMany, ListManyResult]("ListMany", changesNothing, nil,
 		func(a *ListMany) *OpError { return atMost(ListManyMax, EBADOP, "%d listings", len(a.Lists)) })),

@@ -19,7 +19,7 @@ var Ranges = [...]Range{
 	{"layout", 0, 0},
 	{"inodes", RootIno, InoMax},
 	{"replay", SessionTag, DupAnswerTag | HashMask},
-	{"history", AuditLogTag, LockTag - 1},
+	{"auditlog", AuditLogTag, LockTag - 1},
 	{"lock", LockTag, RemovedTag - 1},
 	{"inodes", RemovedTag, QuotaTag},
 	{"member", RoomTag, MemberTag},
