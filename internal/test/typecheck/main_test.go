@@ -13,3 +13,11 @@ func TestAnImportedFunctionIsCheckedForEachSystem(t *testing.T) {
 		t.Errorf("macOS: got %v, want an error about Frsize", err)
 	}
 }
+
+// Only the long tier builds these programs.
+func TestTheFictitiousNextReleasesCompile(t *testing.T) {
+	t.Setenv("GOFLAGS", "-tags=bfsd_rules_next,bfsd_protocol_next")
+	if err := check("bfsd/cmd/bfsd", "linux/amd64"); err != nil {
+		t.Error(err)
+	}
+}
