@@ -14,6 +14,7 @@ import (
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -75,7 +76,7 @@ func missingGenesis(path string) *store.DamageError {
 }
 
 // begin restores the cluster's initial state from the genesis file and stores it as a checkpoint.
-func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) begin(path string) (rec pbft.Recovered, stable *transfer.Checkpoint[Snapshot], err error) {
 	f, err := st.openGenesis()
 	if err != nil {
 		return rec, nil, fmt.Errorf("opening the first state of the cluster: %w", err)
@@ -106,7 +107,7 @@ func (st *storage) begin(path string) (rec pbft.Recovered, stable *pinnedState, 
 		}
 	}
 	rec = pbft.Recovered{Stable: at, Proof: proof, Replies: ClientTable(st.service)}
-	return rec, &pinnedState{At: at, Proof: proof, State: s}, nil
+	return rec, &transfer.Checkpoint[Snapshot]{At: at, Proof: proof, State: s}, nil
 }
 
 // openGenesis begins to read a genesis file, and checks the certificate.

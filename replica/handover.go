@@ -11,6 +11,7 @@ import (
 	"bfsd/replica/internal/origin"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 	"bfsd/replica/transport"
 	"bfsd/replica/wire"
 )
@@ -89,7 +90,7 @@ func (w *worker) enterEpoch(e config.Epoch, first Snapshot) error {
 	case stable.At == e.Start():
 		first.Release()
 	default:
-		w.adopt(pinnedState{At: e.Start(), State: first}, false, false)
+		w.adopt(transfer.Checkpoint[Snapshot]{At: e.Start(), State: first}, false, false)
 	}
 	if w.disk.store == nil {
 		return nil

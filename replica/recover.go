@@ -9,6 +9,7 @@ import (
 	"bfsd/replica/observe"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -21,7 +22,7 @@ func StoreOwner(cluster *config.Cluster, id wire.ReplicaID) []byte {
 // with its root; its certificate, verified again because the disk may have corrupted it; and the log's records. A
 // damaged store is set aside, and so is one that stays unreadable (spare.go). The replica then starts with a new one, in
 // doubt: it can fetch all state from the others, but not its own past votes (pbft, rejoin.go).
-func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (rec pbft.Recovered, stable *transfer.Checkpoint[Snapshot], err error) {
 	if st.cluster.Durability == config.Memory {
 		if st.founding() && st.cluster.Genesis != nil {
 			rec, stable, err = st.begin(o.Genesis)
@@ -73,7 +74,7 @@ func (st *storage) openStore(o Options, leavesEpoch func(*store.Store) error) (r
 
 // readStore opens a store and reads what the start needs. The error is a *store.DamageError if the caller should retry
 // with a new store.
-func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recovered, stable *transfer.Checkpoint[Snapshot], err error) {
 	st.store, err = store.Open(so)
 	switch {
 	case errors.Is(err, store.ErrLevel), errors.Is(err, ErrBegunTwice), errors.Is(err, ErrRetired), errors.Is(err, errStopped):
@@ -109,7 +110,7 @@ func (st *storage) readStore(so store.Options, genesis string) (rec pbft.Recover
 
 // recoverState reads the votes, and then the state. Damage to the votes is an error. A state that is damaged is fetched from the others,
 // as far as it does not match its certificate.
-func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *transfer.Checkpoint[Snapshot], err error) {
 	rec.Records, rec.Runs, err = st.store.RecordsAndRuns()
 	if err != nil {
 		return rec, nil, err
@@ -154,7 +155,7 @@ func (st *storage) recoverState(genesis string) (rec pbft.Recovered, stable *pin
 		}
 	}
 	rec.Replies = ClientTable(st.service)
-	return rec, &pinnedState{At: rec.Stable, Proof: rec.Proof, State: s}, nil
+	return rec, &transfer.Checkpoint[Snapshot]{At: rec.Stable, Proof: rec.Proof, State: s}, nil
 }
 
 // lacks reports that a part of the stored state is missing.

@@ -3,7 +3,6 @@ package replica
 import (
 	"slices"
 
-	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
 )
 
@@ -49,6 +48,3 @@ func (u *undos) take(to wire.Seq) Snapshot {
 	}
 	return nil
 }
-
-// pinnedState is a stable checkpoint, kept for restoring peers.
-type pinnedState = transfer.Checkpoint[Snapshot]

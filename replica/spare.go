@@ -10,6 +10,7 @@ import (
 	"bfsd/internal/base/ctxtime"
 	"bfsd/replica/pbft"
 	"bfsd/replica/store"
+	"bfsd/replica/transfer"
 )
 
 // A disk that cannot be read now may be readable in a moment: a storage network is away, perhaps for all replicas at
@@ -33,7 +34,7 @@ type spare struct {
 func (n *Node) Reopen() <-chan struct{} { return n.reopen }
 
 // readPatiently is readStore that tries again while the disk cannot be read.
-func (st *storage) readPatiently(o Options) (rec pbft.Recovered, stable *pinnedState, err error) {
+func (st *storage) readPatiently(o Options) (rec pbft.Recovered, stable *transfer.Checkpoint[Snapshot], err error) {
 	empty := st.service.Snapshot()
 	defer empty.Release()
 	began, wait := time.Now(), st.spare.patience/600

@@ -84,7 +84,7 @@ func (w *worker) transfer(ctx context.Context, e pbft.FetchState, d *transfer.Fe
 	}
 	last := w.service.Ending() != nil
 	return w.await(ctx, func() error {
-		w.adopt(pinnedState{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written, last)
+		w.adopt(transfer.Checkpoint[Snapshot]{At: wire.CheckpointRef{Seq: e.Seq, Root: e.Root}, Proof: e.Proof, State: s}, written, last)
 		return nil
 	})
 }
@@ -115,7 +115,7 @@ func (w *worker) fetch(ctx context.Context, e pbft.FetchState, d *transfer.Fetch
 
 // adopt makes c the stable state: it stores it, unless that was done, and pins it for peers. It runs on the worker.
 // last: c may end the epoch, so it is synced before the driver finds it pinned, and seals it.
-func (w *worker) adopt(c pinnedState, written, last bool) {
+func (w *worker) adopt(c transfer.Checkpoint[Snapshot], written, last bool) {
 	w.writing.Lock()
 	defer w.writing.Unlock()
 	at, s := c.At, c.State

@@ -12,6 +12,7 @@ import (
 // a stub takes its place, which finds the pages in the log.
 
 // Run is the pages of a request in a replica's log. It is safe on any goroutine.
+// It is an alias so that it is the same type as tree.Run, although neither package may import the other.
 type Run = interface {
 	// Read fills pages with those from an index on. It may wait for the disk.
 	Read(first int, pages []byte) error
