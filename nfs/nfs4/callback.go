@@ -14,7 +14,7 @@ const callbackWait = 10 * time.Second
 
 // decodeCallback decodes the program and the credentials for calls to the client, and takes the first that this server has. Those
 // of RPCSEC_GSS name a context of the server's, which has none: that is an error only if the client offers nothing else.
-func decodeCallback(d *xdr.Decoder, minor uint32) (c clients.Callback, result status) {
+func decodeCallback(d *xdr.Decoder, minor uint32) (c clients.Callback, result clients.Status) {
 	const none, sys, gss = 0, 1, 6
 	c.Program, c.Minor = d.Uint32(), minor
 	for range d.ArrayLen(anyLen, 4) {
@@ -53,7 +53,7 @@ func decodeCallback(d *xdr.Decoder, minor uint32) (c clients.Callback, result st
 // backchannelCtl is BACKCHANNEL_CTL (RFC 8881 §18.33).
 func backchannelCtl(c *compound, d *xdr.Decoder) action {
 	how, result := decodeCallback(d, c.minor)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if how.Usable {
 			c.state.SetCallback(how)
 		}
@@ -66,7 +66,7 @@ func (s *Server) notifyLock(n clients.Notice) (taken, again bool) {
 	const (
 		version, cbSequence, cbNotifyLock = 1, 11, 13
 
-		retryUncached status = 10068
+		retryUncached clients.Status = 10068
 	)
 	ctx, cancel := context.WithTimeout(n.Conn.Context(), callbackWait)
 	defer cancel()
@@ -95,7 +95,7 @@ func (s *Server) notifyLock(n clients.Notice) (taken, again bool) {
 	d.Opaque(opaqueMax)
 	d.Uint32()
 	d.Uint32()
-	switch result := status(d.Uint32()); {
+	switch result := clients.Status(d.Uint32()); {
 	case d.Err() != nil:
 	case result == ok:
 		return true, false

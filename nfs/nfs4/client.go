@@ -32,7 +32,7 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 		d.Uint64()
 		d.Uint32()
 	}
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		switch {
 		case protection == protectKeys:
 			return errEncrAlgUnsupp, nil
@@ -58,19 +58,19 @@ func exchangeID(c *compound, d *xdr.Decoder) action {
 func setSSV(_ *compound, d *xdr.Decoder) action {
 	d.Opaque(anyLen)
 	d.Opaque(anyLen)
-	return func() (status, body) { return errInval, nil }
+	return func() (clients.Status, body) { return errInval, nil }
 }
 
 // destroyClientID is DESTROY_CLIENTID (RFC 8881 §18.50).
 func destroyClientID(c *compound, d *xdr.Decoder) action {
 	id := clients.ClientID(d.Uint64())
-	return func() (status, body) { return c.state.DestroyClient(id), nil }
+	return func() (clients.Status, body) { return c.state.DestroyClient(id), nil }
 }
 
 // reclaimComplete is RECLAIM_COMPLETE (RFC 8881 §18.51).
 func reclaimComplete(c *compound, d *xdr.Decoder) action {
 	oneFS := d.Bool()
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if oneFS && !c.current.set {
 			return errNoFileHandle, nil
 		}

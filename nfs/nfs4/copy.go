@@ -35,18 +35,18 @@ func copyRange(c *compound, d *xdr.Decoder) action {
 	if d.ArrayLen(anyLen, 8) > 0 {
 		d.Rest() // the addresses of another server; no later operation runs
 		c.interServer = true
-		return func() (status, body) { return errNotSupp, nil }
+		return func() (clients.Status, body) { return errNotSupp, nil }
 	}
 	c.claims.Read(c.source, args.FromOffset, args.Length)
 	c.claims.Write(c.target, args.ToOffset, args.Length)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if result := c.mayCopyFrom(from); result != ok {
 			return result, nil
 		}
 		args.From, args.To = c.saved.handle, c.current.handle
 		count, result := c.copyInSteps(to, args)
 		if result == errInval {
-			result = c.onSaved(func() status { return c.notRegular(errInval) })
+			result = c.onSaved(func() clients.Status { return c.notRegular(errInval) })
 		}
 		return result, func(e *xdr.Encoder) {
 			e.Uint32(0) // stateids for a callback
@@ -60,7 +60,7 @@ func copyRange(c *compound, d *xdr.Decoder) action {
 }
 
 // mayCopyFrom checks the source of a copy and its stateid.
-func (c *compound) mayCopyFrom(id clients.StateID) status {
+func (c *compound) mayCopyFrom(id clients.StateID) clients.Status {
 	switch {
 	case !c.saved.set:
 		return errNoFileHandle
@@ -69,14 +69,14 @@ func (c *compound) mayCopyFrom(id clients.StateID) status {
 	case c.saved.handle == c.current.handle:
 		return c.notRegular(errInval)
 	}
-	return c.onSaved(func() status {
+	return c.onSaved(func() clients.Status {
 		_, result := c.mayUse(id, shareRead)
 		return result
 	})
 }
 
 // onSaved runs a check of the current object on the saved one.
-func (c *compound) onSaved(check func() status) status {
+func (c *compound) onSaved(check func() clients.Status) clients.Status {
 	c.current, c.saved = c.saved, c.current
 	defer func() { c.current, c.saved = c.saved, c.current }()
 	return check()
@@ -86,7 +86,7 @@ func (c *compound) onSaved(check func() status) status {
 // count, and the client meets it with its next call.
 //
 // Only in a sparse target may a step be longer than copyStep, to pass holes quickly.
-func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done uint64, result status) {
+func (c *compound) copyInSteps(to clients.StateID, whole fsop.CopyRange) (done uint64, result clients.Status) {
 	whole.Length = min(cmp.Or(whole.Length, copyCountMax), copyCountMax)
 	sparse := false
 	for range copySteps {

@@ -98,66 +98,63 @@ func (o op) String() string {
 	return "OTHER"
 }
 
-// status is the outcome of an operation (RFC 8881 §15).
-type status = clients.Status
-
 // The statuses that this server returns. Package clients has those that only it decides on.
 const (
-	ok                   status = clients.OK
-	errPerm              status = clients.ErrPerm
-	errNoEnt             status = clients.ErrNoEnt
-	errIO                status = 5
-	errNXIO              status = 6
-	errAccess            status = 13
-	errExist             status = 17
-	errXDev              status = 18
-	errNotDir            status = 20
-	errIsDir             status = 21
-	errInval             status = clients.ErrInval
-	errFBig              status = 27
-	errNoSpc             status = 28
-	errROFS              status = 30
-	errMLink             status = 31
-	errNameTooLong       status = 63
-	errNotEmpty          status = 66
-	errDQuot             status = 69
-	errStale             status = clients.ErrStale
-	errBadHandle         status = 10001
-	errBadCookie         status = 10003
-	errNotSupp           status = 10004
-	errTooSmall          status = 10005
-	errServerFault       status = 10006
-	errBadType           status = 10007
-	errDelay             status = clients.ErrDelay
-	errSame              status = 10009
-	errDenied            status = clients.ErrDenied
-	errShareDenied       status = 10015
-	errExpired           status = clients.ErrExpired
-	errNoFileHandle      status = 10020
-	errMinorVersMismatch status = 10021
-	errBadStateID        status = clients.ErrBadStateID
-	errNotSame           status = clients.ErrNotSame
-	errSymlink           status = 10029
-	errAttrNotSupp       status = 10032
-	errReclaimBad        status = 10034
-	errBadXDR            status = 10036
-	errOpenMode          status = clients.ErrOpenMode
-	errBadOwner          status = 10039
-	errBadName           status = 10041
-	errOpIllegal         status = 10044
-	errDeadlock          status = 10045
-	errSequencePos       status = 10064
-	errOpNotInSession    status = 10071
-	errSeqFalseRetry     status = clients.ErrSeqFalseRetry
-	errEncrAlgUnsupp     status = 10079
-	errNotOnlyOp         status = 10081
-	errWrongType         status = 10083
-	errUnionNotSupp      status = 10090
-	errNoXattr           status = 10095
-	errXattrTooBig       status = 10096
+	ok                   clients.Status = clients.OK
+	errPerm              clients.Status = clients.ErrPerm
+	errNoEnt             clients.Status = clients.ErrNoEnt
+	errIO                clients.Status = 5
+	errNXIO              clients.Status = 6
+	errAccess            clients.Status = 13
+	errExist             clients.Status = 17
+	errXDev              clients.Status = 18
+	errNotDir            clients.Status = 20
+	errIsDir             clients.Status = 21
+	errInval             clients.Status = clients.ErrInval
+	errFBig              clients.Status = 27
+	errNoSpc             clients.Status = 28
+	errROFS              clients.Status = 30
+	errMLink             clients.Status = 31
+	errNameTooLong       clients.Status = 63
+	errNotEmpty          clients.Status = 66
+	errDQuot             clients.Status = 69
+	errStale             clients.Status = clients.ErrStale
+	errBadHandle         clients.Status = 10001
+	errBadCookie         clients.Status = 10003
+	errNotSupp           clients.Status = 10004
+	errTooSmall          clients.Status = 10005
+	errServerFault       clients.Status = 10006
+	errBadType           clients.Status = 10007
+	errDelay             clients.Status = clients.ErrDelay
+	errSame              clients.Status = 10009
+	errDenied            clients.Status = clients.ErrDenied
+	errShareDenied       clients.Status = 10015
+	errExpired           clients.Status = clients.ErrExpired
+	errNoFileHandle      clients.Status = 10020
+	errMinorVersMismatch clients.Status = 10021
+	errBadStateID        clients.Status = clients.ErrBadStateID
+	errNotSame           clients.Status = clients.ErrNotSame
+	errSymlink           clients.Status = 10029
+	errAttrNotSupp       clients.Status = 10032
+	errReclaimBad        clients.Status = 10034
+	errBadXDR            clients.Status = 10036
+	errOpenMode          clients.Status = clients.ErrOpenMode
+	errBadOwner          clients.Status = 10039
+	errBadName           clients.Status = 10041
+	errOpIllegal         clients.Status = 10044
+	errDeadlock          clients.Status = 10045
+	errSequencePos       clients.Status = 10064
+	errOpNotInSession    clients.Status = 10071
+	errSeqFalseRetry     clients.Status = clients.ErrSeqFalseRetry
+	errEncrAlgUnsupp     clients.Status = 10079
+	errNotOnlyOp         clients.Status = 10081
+	errWrongType         clients.Status = 10083
+	errUnionNotSupp      clients.Status = 10090
+	errNoXattr           clients.Status = 10095
+	errXattrTooBig       clients.Status = 10096
 )
 
-var statusNames = map[status]string{
+var statusNames = map[clients.Status]string{
 	ok: "OK", errPerm: "PERM", errNoEnt: "NOENT", errIO: "IO", errAccess: "ACCESS", errExist: "EXIST", errXDev: "XDEV", errNotDir: "NOTDIR",
 	errIsDir: "ISDIR", errInval: "INVAL", errFBig: "FBIG", errNoSpc: "NOSPC", errROFS: "ROFS", errMLink: "MLINK", errNameTooLong: "NAMETOOLONG",
 	errNotEmpty: "NOTEMPTY", errDQuot: "DQUOT", errStale: "STALE", errBadHandle: "BADHANDLE", errBadCookie: "BAD_COOKIE", errNotSupp: "NOTSUPP",
@@ -175,7 +172,7 @@ var statusNames = map[status]string{
 }
 
 // statusName returns the RFC's name without its prefix.
-func statusName(s status) string {
+func statusName(s clients.Status) string {
 	if name := statusNames[s]; name != "" {
 		return name
 	}

@@ -30,7 +30,7 @@ func createSession(c *compound, d *xdr.Decoder) action {
 	fore, back := decodeChannel(d), decodeChannel(d)
 	how, callable := decodeCallback(d, c.minor)
 	c.require(callable)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		switch {
 		case flags&^flagsKnown != 0:
 			return errInval, nil
@@ -64,7 +64,7 @@ func decodeSessionID(d *xdr.Decoder) (id clients.SessionID) {
 // destroySession is DESTROY_SESSION (RFC 8881 §18.37).
 func destroySession(c *compound, d *xdr.Decoder) action {
 	id := decodeSessionID(d)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if c.state.InSession() && c.state.Session() == id && c.index+1 < c.ops {
 			return errNotOnlyOp, nil
 		}
@@ -79,7 +79,7 @@ func bindConnToSession(c *compound, d *xdr.Decoder) action {
 	directions := map[uint32]uint32{fore: fore, back: back, foreOrBoth: fore, backOrBoth: back}
 	id, asked := decodeSessionID(d), d.Uint32()
 	d.Bool()
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		granted := directions[asked]
 		switch {
 		case c.ops > 1:

@@ -35,7 +35,7 @@ func sequence(c *compound, d *xdr.Decoder) action {
 	id, sequence, number := decodeSessionID(d), d.Uint32(), d.Uint32()
 	d.Uint32() // the highest slot that the client uses
 	a := clients.SequenceArgs{Session: id, Sequence: sequence, Slot: number, Keeps: d.Bool(), Sum: c.summary(d)}
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		needs := clients.Sizes{Operations: c.ops, Request: len(c.call.Args) + callRoom, ReplyMin: c.used(1) + sequenceReply, ReplyMax: anyLen}
 		if len(c.call.Args) > bulkCall {
 			needs.ReplyMax = bulkCall

@@ -11,7 +11,7 @@ import (
 func seek(c *compound, d *xdr.Decoder) action {
 	const hole = 1
 	id, offset, what := decodeStateID(d), d.Uint64(), d.Uint32()
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if what > hole {
 			return errUnionNotSupp, nil
 		}
@@ -30,7 +30,7 @@ func seek(c *compound, d *xdr.Decoder) action {
 func allocate(c *compound, d *xdr.Decoder) action {
 	id, offset, length := decodeStateID(d), d.Uint64(), d.Uint64()
 	c.claims.Write(c.target, offset, length)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		_, result := c.changeRange(id, &fsop.Allocate{Object: c.current.handle, Offset: offset, Length: length})
 		return result, nil
 	}
@@ -40,14 +40,14 @@ func allocate(c *compound, d *xdr.Decoder) action {
 func deallocate(c *compound, d *xdr.Decoder) action {
 	id, offset, length := decodeStateID(d), d.Uint64(), d.Uint64()
 	c.claims.Write(c.target, offset, length)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		_, result := c.changeRange(id, &fsop.Deallocate{Object: c.current.handle, Offset: offset, Length: length})
 		return result, nil
 	}
 }
 
 // changeRange changes the current file under a stateid, by the rules of WRITE.
-func (c *compound) changeRange(id clients.StateID, args fsop.Args) (count uint64, result status) {
+func (c *compound) changeRange(id clients.StateID, args fsop.Args) (count uint64, result clients.Status) {
 	under, result := c.mayUse(id, shareWrite)
 	if result != ok {
 		return 0, result

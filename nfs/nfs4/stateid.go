@@ -34,13 +34,13 @@ func (c *compound) named(id clients.StateID) clients.StateID {
 }
 
 // returnID ends an operation whose result is a stateid, which becomes the current one.
-func (c *compound) returnID(id clients.StateID, result status) (status, body) {
+func (c *compound) returnID(id clients.StateID, result clients.Status) (clients.Status, body) {
 	c.current.stateID = id
 	return result, func(e *xdr.Encoder) { encodeStateID(e, id) }
 }
 
 // mayUse is clients.Call.MayUse for the current file.
-func (c *compound) mayUse(id clients.StateID, need uint32) (clients.Fence, status) {
+func (c *compound) mayUse(id clients.StateID, need uint32) (clients.Fence, clients.Status) {
 	if id == currentID { // whatever its number is: another call may have raised it
 		if id = c.named(id); id != closedID {
 			id.Sequence = 0
@@ -52,7 +52,7 @@ func (c *compound) mayUse(id clients.StateID, need uint32) (clients.Fence, statu
 // freeStateID is FREE_STATEID (RFC 8881 §18.38). A client gives up with it what it has lost.
 func freeStateID(c *compound, d *xdr.Decoder) action {
 	id := decodeStateID(d)
-	return func() (status, body) { return c.state.FreeStateID(c.named(id)), nil }
+	return func() (clients.Status, body) { return c.state.FreeStateID(c.named(id)), nil }
 }
 
 // testStateID is TEST_STATEID (RFC 8881 §18.48).
@@ -61,7 +61,7 @@ func testStateID(c *compound, d *xdr.Decoder) action {
 	for i := range ids {
 		ids[i] = decodeStateID(d)
 	}
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		results := c.state.TestStateIDs(ids)
 		return ok, func(e *xdr.Encoder) {
 			e.Uint32(uint32(len(results)))

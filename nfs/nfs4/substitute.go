@@ -1,10 +1,14 @@
 package nfs4
 
-import "slices"
+import (
+	"slices"
+
+	"bfsd/nfs/nfs4/internal/clients"
+)
 
 // substitute replaces a status that RFC 8881 §15.2 does not give an operation by the nearest one that it does. Operations share their
 // helpers, and the file system answers as for version 3.
-func (o op) substitute(result status) status {
+func (o op) substitute(result clients.Status) clients.Status {
 	is := func(ops ...op) bool { return slices.Contains(ops, o) }
 	switch {
 	case result == errAccess && is(opPutFH, opGetFH, opClose, opOpenDowngrade), result == errNoEnt && is(opPutFH):

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/nfs/nfs4/internal/clients"
 	"bfsd/nfs/xdr"
 )
 
@@ -21,7 +22,7 @@ func (c *compound) decodeXattrName(d *xdr.Decoder) string {
 func getXattr(c *compound, d *xdr.Decoder) action {
 	name := c.decodeXattrName(d)
 	c.willReturn(fsop.XattrValueMax)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if c.current.pseudo != "" {
 			return errNoXattr, nil
 		}
@@ -39,7 +40,7 @@ func setXattr(c *compound, d *xdr.Decoder) action {
 	name := c.decodeXattrName(d)
 	value := d.Opaque(anyLen)
 	c.claims.SetAttr(c.target.Entry(name))
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if len(value) > fsop.XattrValueMax {
 			return errXattrTooBig, nil
 		}
@@ -52,12 +53,12 @@ func setXattr(c *compound, d *xdr.Decoder) action {
 func removeXattr(c *compound, d *xdr.Decoder) action {
 	name := c.decodeXattrName(d)
 	c.claims.SetAttr(c.target.Entry(name))
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		return c.changeXattr(&fsop.RemoveXattr{Object: c.current.handle, Name: name})
 	}
 }
 
-func (c *compound) changeXattr(args fsop.Args) (status, body) {
+func (c *compound) changeXattr(args fsop.Args) (clients.Status, body) {
 	res, result := invoke[*fsop.SetAttrResult](c, args)
 	c.current.attr = res.Wcc.After
 	return result, func(e *xdr.Encoder) { encodeChange(e, res.Wcc) }
@@ -74,7 +75,7 @@ const (
 func listXattrs(c *compound, d *xdr.Decoder) action {
 	cookie, most := d.Uint64(), min(d.Uint32(), xattrListSize+xattrListMax)
 	c.willReturn(most)
-	return func() (status, body) {
+	return func() (clients.Status, body) {
 		if cookie > fsop.XattrsMax {
 			return errBadCookie, nil
 		}
