@@ -1,6 +1,7 @@
 package pbft
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -35,6 +36,29 @@ func TestStop_noBatchOvertakesTheEnd(t *testing.T) {
 	c.pass(10 * millisecond)
 	if others, last := c.nodes[0].core.exec.last, c.nodes[3].core.exec.last; others != 9 || last != 8 {
 		t.Errorf("replica 3 has executed %d batches of %d, want 8 of 9", last, others)
+	}
+}
+
+// A null request needs no Proceed, so it could follow the last batch before the core has asked the service.
+func TestStop_noNullRequestOvertakesTheEnd(t *testing.T) {
+	c := newCluster(t, 1, nil, alice)
+	obeyEnd(c.nodes...)
+	for i, op := range append(slices.Repeat([]string{"early"}, 7), endOfEpoch) {
+		if op == endOfEpoch {
+			c.loaded = math.MaxInt64
+		}
+		c.request(c.keys.Request(alice, 0, uint64(i+1), wire.FlagFullReply, 0, []byte(op)), 0)
+		c.deliverAll()
+	}
+	for _, id := range []wire.ReplicaID{0, 1} {
+		c.says(id, &wire.Decided{Replica: id, Batches: []wire.SlotVote{{Seq: 9, Digest: wire.NullDigest}}}, 3)
+	}
+	c.deliverAll()
+	c.loaded = 0
+	c.pass(10 * millisecond)
+	core := c.nodes[3].core
+	if !core.window.slot(9).decided || core.exec.last != 8 {
+		t.Errorf("replica 3 has executed %d batches, want 8; number 9 is decided: %t", core.exec.last, core.window.slot(9).decided)
 	}
 }
 
