@@ -159,6 +159,22 @@ func TestOffersSurviveRestarts(t *testing.T) {
 	})
 }
 
+// The newcomer must ask the others for the cluster's beginning, and those with higher numbers dial it.
+func TestANewcomerThatSleptThroughItsChangeListens(t *testing.T) {
+	tier.Slow(t)
+	simulateChanges(t, nil, func(t *testing.T, s *site) {
+		s.work(s.desk.Member, 40) // so that it fetches a checkpoint, and learns that beginning
+		successor := s.newcomer(0)
+		next := s.plan(4, successor)
+		s.Must(successor.Stop())
+		s.work(s.desk.Member, 40)
+		s.submitChange(next)
+		s.start(s.Cluster, 0)
+		s.work(s.desk.Member, 40)
+		s.awaitAgreement()
+	})
+}
+
 // Replica 2 finds the key that replica 1 has offered as its own for the plan.
 func TestAReplicaWhoseKeyIsTakenOffersAnother(t *testing.T) {
 	tier.Slow(t)

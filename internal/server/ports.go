@@ -39,6 +39,14 @@ func (o Options) newPorts(ctx context.Context, id wire.ReplicaID) ports {
 
 func (p ports) all() []*port { return []*port{p.status, p.peers, p.nfs} }
 
+// serveBeforeNode opens the ports that must answer while the node loads.
+func (p ports) serveBeforeNode(ctx context.Context, cluster *config.Cluster, me config.Replica) error {
+	if err := p.status.serve(ctx, cluster, me); err != nil {
+		return err
+	}
+	return p.peers.serve(ctx, cluster, me)
+}
+
 // address returns where an entry has the port: nowhere, or at one address.
 func (p *port) address(ctx context.Context, cluster *config.Cluster, me config.Replica) []string {
 	if p.of(me) == "" {
