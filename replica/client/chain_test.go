@@ -56,6 +56,59 @@ func TestACarrierIsNotBlamedForAHeldRequest(t *testing.T) {
 	})
 }
 
+// The backups would vouch for a repeated request, and it would execute too early.
+func TestAHeldRequestIsRepeatedOnlyAfterTheOneBefore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		c := g.connect(func(cfg *Config) { cfg.Draw = func() float64 { return 1 } })
+		mustInvoke(t, c, "first", false)
+		earlier, held, copies := new(chain.Link), true, 0
+		g.change(func() {
+			g.lose = func(_ wire.ReplicaID, r *wire.Request) bool {
+				if held && string(r.Op) == "held" {
+					copies++
+				}
+				return held
+			}
+		})
+		time.AfterFunc(time.Minute, func() {
+			g.change(func() { held = false })
+			earlier.End(time.Now())
+		})
+		_, err := c.Call(t.Context(), Operation{Op: []byte("held"), After: earlier})
+		kit.Must(t, err)
+		if copies != 1 {
+			t.Errorf("%d copies arrived while the request was held, want 1", copies)
+		}
+	})
+}
+
+// The call before has found the primary silent, so the next one need not find that out again.
+func TestARequestBehindALostOneIsRepeatedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 4)
+		c := g.connect(func(cfg *Config) { cfg.Draw = func() float64 { return 1 } })
+		mustInvoke(t, c, "first", false)
+		const trip = time.Millisecond
+		g.change(func() { g.mute[0], g.delay = true, func() time.Duration { return trip / 2 } })
+		earlier := new(chain.Link)
+		ended := make(chan time.Time, 1)
+		go func() {
+			_, err := c.Call(t.Context(), Operation{Op: []byte("lost"), Link: earlier})
+			if err != nil {
+				t.Error(err)
+			}
+			ended <- time.Now()
+		}()
+		synctest.Wait()
+		_, err := c.Call(t.Context(), Operation{Op: []byte("behind it"), After: earlier})
+		kit.Must(t, err)
+		if later := time.Since(<-ended); later > 2*trip {
+			t.Errorf("the second call ended %v after the first, want a round trip of %v", later, trip)
+		}
+	})
+}
+
 // The backups would vouch for a sample, and the primary would stop holding it. That matters only behind a
 // large request, which takes another way.
 func TestASmallRequestOfAChainIsASampleUnlessALargeOneIsAhead(t *testing.T) {

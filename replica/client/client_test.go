@@ -150,8 +150,9 @@ func TestLyingReplicasAreOutvoted(t *testing.T) {
 func TestLessThanAQuorumIsNotEnough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 4)
-		g.mute[2], g.mute[3] = true, true // two honest replies are left, but a quorum is three
 		c := g.connect(nil)
+		mustInvoke(t, c, "first", false)                       // before its first change, a client waits for more than a quorum
+		g.change(func() { g.mute[2], g.mute[3] = true, true }) // two honest replies are left, but a quorum is three
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		if result, err := c.Invoke(ctx, []byte("a"), false); !errors.Is(err, context.DeadlineExceeded) {

@@ -43,6 +43,9 @@ func TestReplicasOnANetworkServeOnlyWhomTheOperatorNames(t *testing.T) {
 	if err := c.useFrom(stranger, replica, "a"); err == nil {
 		t.Fatal("a machine without any key changed files at a new replica")
 	}
+	if err := c.useFrom(c.hosts[0].Dial, replica, "a"); err == nil {
+		t.Fatal("a replica, which may be faulty, changed files for its own host")
+	}
 	if out := c.bfsd("status"); strings.Contains(out, "open door") {
 		t.Errorf("a closed cluster is said to be open:\n%s", out)
 	}

@@ -98,8 +98,9 @@ func (bd *builder) tree(ctx context.Context, b *bug) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// A test that failed for lack of a file would seem to have caught the bug.
-	const copyAll = `git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$0"`
+	// A test that failed for lack of a file would seem to have caught the bug. One that lacks the history skips itself.
+	const copyAll = `git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$0" &&
+		echo "gitdir: $(git rev-parse --absolute-git-dir)" >"$0/.git"`
 	if out, err := exec.CommandContext(ctx, "sh", "-c", copyAll, root).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("copying the tree: %w: %s", err, out)
 	}
