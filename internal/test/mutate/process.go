@@ -99,7 +99,8 @@ func (h *hunter) command(ctx context.Context, c check, b *bug, selection ...stri
 	// The caller's tier and seeds must not change what a recorded test does.
 	cmd.Env = append(cmd.Environ(), switchVariable+"="+id, "BFSD_BINARY="+bfsd.path, "TMPDIR="+h.scratch,
 		"BFSD_TIER=long", "BFSD_SEED=", "BFSD_SIZE=", "BFSD_COMMIT_SEED=", "BFSD_RACE=",
-		"RAPID_SEED=1", "RAPID_NOFAILFILE=true", "GOGC=400")
+		"RAPID_SEED=1", "RAPID_NOFAILFILE=true",
+		"GOGC=400", "GOMEMLIMIT=4GiB") // garbage alone must not reach the limit of .ci/mutate
 	if c.isSeed() || pkg == core || pkg == simulator { // other bugs use the other processors
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
 	}
