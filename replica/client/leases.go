@@ -141,7 +141,7 @@ func (v *votes) outcome(r *wire.Reply, f int) (o Outcome) {
 	if r.ReadOnly {
 		return Outcome{At: lease.After(r.Seq)}
 	}
-	var replies []*wire.Reply
+	replies := make([]*wire.Reply, 0, wire.MaxReplicas) // on the stack
 	for i := range v.ordered {
 		if o := &v.ordered[i]; o.cast && o.Digest == r.Digest {
 			replies = append(replies, &o.Reply)

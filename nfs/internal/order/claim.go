@@ -4,7 +4,6 @@ import (
 	"hash/maphash"
 	"math"
 	"net/netip"
-	"slices"
 
 	"bfsd/nfs/rpc"
 )
@@ -79,7 +78,9 @@ type Claimant interface{ Claims() Claims }
 
 // Write claims a range of a file. A length of 0 reaches to the end.
 func (c *Claims) Write(file Object, offset, length uint64) {
-	c.list = slices.Grow(c.list, 2) // Claims.of adds one
+	if c.list == nil {
+		c.list = make([]claim, 0, 2) // Claims.of adds one
+	}
 	c.list = append(c.list, part(file, exclusive, offset, length))
 	c.byHandle = true
 }

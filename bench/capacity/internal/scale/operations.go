@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"sync"
@@ -139,8 +140,15 @@ func (c *cluster) editAfterSnapshot(ctx context.Context) error {
 	return c.edit(ctx)
 }
 
+// keptOnlyProbe matches the failure of a restore that has left alone what another client wrote meanwhile.
+var keptOnlyProbe = regexp.MustCompile(`(?s)has skipped 1 name .*\nkept +/` + probeFile + `\n`)
+
 func (c *cluster) restore(ctx context.Context) error {
-	return c.run(ctx, "snapshot", "restore", "before", "/")
+	err := c.run(ctx, "snapshot", "restore", "before", "/")
+	if err != nil && keptOnlyProbe.MatchString(err.Error()) {
+		return nil
+	}
+	return err
 }
 
 func (c *cluster) verifyRestore(ctx context.Context) error {
