@@ -290,6 +290,7 @@ func TestAnEntryThatRestrictsGivesNothingByOmission(t *testing.T) {
 		{config.Export{FrontEnds: laptop, ReadOnly: true}, "squash"},
 		{config.Export{FrontEnds: laptop}, "squash"},
 		{config.Export{FrontEnds: kiosk, Squash: "root"}, "read_only"},
+		{config.Export{FrontEnds: kiosk, Squash: "root", Writable: true}, ""},
 		{config.Export{FrontEnds: desk, Squash: "root"}, ""},
 		{config.Export{FrontEnds: laptop, Squash: "none"}, ""},
 		{config.Export{FrontEnds: kiosk}, ""},

@@ -60,7 +60,7 @@ func givenBy(written *config.Export, e, had *fsop.Export, limits bool) string {
 		return ""
 	case written.Squash == "" && !givesNoMore(&readOnly, had):
 		return "squash"
-	case limits && had.ReadOnly && !e.ReadOnly:
+	case limits && had.ReadOnly && !e.ReadOnly && !written.Writable:
 		return "read_only"
 	}
 	return ""
