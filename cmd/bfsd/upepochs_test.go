@@ -43,10 +43,12 @@ func TestUpRunsTheReplicasThatAreStillItsOwn(t *testing.T) {
 		if id == 1 {
 			home = filepath.Join(dir, "joining-2", name)
 		}
-		if err := os.Rename(home, filepath.Join(stale, name)); err != nil {
+		machine := t.TempDir() // one directory with all the stores would be a copy of the cluster
+		copyFile(t, first, filepath.Join(machine, "cluster.toml"))
+		if err := os.Rename(home, filepath.Join(machine, name)); err != nil {
 			t.Fatal(err)
 		}
-		s.StartReplica(stale, uint32(id))
+		s.StartReplica(machine, uint32(id))
 	}
 	if up = s.Start(args...); !strings.Contains(up.Output.String(), "the gateway and 0 of the replicas") {
 		t.Errorf("all replicas run elsewhere, and bfsd up says:\n%s", up.Output)
