@@ -18,6 +18,13 @@ type Run = interface {
 	Read(first int, pages []byte) error
 }
 
+// MarkedRun is a store's run with a note on it.
+type MarkedRun interface {
+	Run
+	// Unwrap returns the store's run, whose blocks a checkpoint takes over.
+	Unwrap() Run
+}
+
 // stub is what a request knows of the bytes that it lacks.
 type stub struct {
 	run          Run

@@ -10,6 +10,9 @@ import (
 type Writer interface {
 	// Put sets a pair, or removes it if the value is nil.
 	Put(key, value []byte) error
+	// Adopt is Put for the page of a run at an index, which then stays where the log has it. It does
+	// nothing unless it returns true.
+	Adopt(key []byte, run Run, index int) (bool, error)
 	// Drop removes the pairs from one key to another, both included.
 	Drop(from, to []byte) error
 	// PutRecord and DropRecords are the same for records.
@@ -137,8 +140,7 @@ func (c *changes) leaves(a, b *node) error {
 // adopt is leaves for a new page that can stay where the log has it. It does nothing unless it
 // returns true.
 func (c *changes) adopt(a, b *node) (bool, error) {
-	to, ok := c.to.(Adopter)
-	if !ok || b == nil || (a != nil && (a.kind == bucket || a.key != b.key)) {
+	if b == nil || (a != nil && (a.kind == bucket || a.key != b.key)) {
 		return false, nil
 	}
 	run := b.run.Load()
@@ -146,7 +148,7 @@ func (c *changes) adopt(a, b *node) (bool, error) {
 		return false, nil
 	}
 	c.key = b.key.Append(c.key[:0])
-	return to.Adopt(c.key, run.Run, int(b.key.Lo-run.first))
+	return c.to.Adopt(c.key, run.Run, int(b.key.Lo-run.first))
 }
 
 // Records calls emit for the records from one key to another, both included, in key order.

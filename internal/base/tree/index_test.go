@@ -52,6 +52,8 @@ func (s *shelf) PutRecord(k, v []byte) error {
 	return s.records[0].put(k, v)
 }
 
+func (*shelf) Adopt([]byte, Run, int) (bool, error) { return false, nil }
+
 func (s *shelf) DropRecords(a, b []byte) error {
 	inOrder(&s.lastRecord, a, b)
 	return s.records[0].drop(a, b)

@@ -22,13 +22,6 @@ type keyedRun struct {
 	first uint64
 }
 
-// Adopter is a Writer that can leave pages where the log has them.
-type Adopter interface {
-	Writer
-	// Adopt is Put for the page of a run at an index. It does nothing unless it returns true.
-	Adopt(key []byte, run Run, index int) (bool, error)
-}
-
 // HashPagesWith gives the cache a function that returns the digest of each page's leaf, given the
 // heads of these (AppendPageHead). It comes before any use of the cache.
 func (c *PageCache) HashPagesWith(sum func(heads, pages []byte) []Digest) { c.sum = sum }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
@@ -19,6 +20,7 @@ type indexedDisk struct{ pairs, records diskTable }
 
 func (d indexedDisk) Put(key, value []byte) error               { return d.pairs.put(key, value) }
 func (d indexedDisk) PutRecord(key, value []byte) error         { return d.records.put(key, value) }
+func (indexedDisk) Adopt([]byte, tree.Run, int) (bool, error)   { return false, nil }
 func (indexedDisk) Drop(_, _ []byte) error                      { return errors.ErrUnsupported }
 func (indexedDisk) DropRecords(_, _ []byte) error               { return errors.ErrUnsupported }
 func (indexedDisk) Mend([]byte, [32]byte, error) ([]byte, bool) { return nil, false }

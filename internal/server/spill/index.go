@@ -6,6 +6,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"bfsd/internal/base/tree"
 )
 
 // index is a temporary database, which its first Commit makes. It has the records of a tree, and
@@ -61,6 +63,9 @@ func (x *index) scan(prefix byte, from, to []byte, yield func(key, value []byte)
 	}
 	return iter.Close()
 }
+
+// Adopt implements tree.Writer. A temporary store has no log.
+func (*index) Adopt([]byte, tree.Run, int) (bool, error) { return false, nil }
 
 // PutRecord implements tree.Writer.
 func (x *index) PutRecord(key, record []byte) error { return x.set(prefixRecord, key, record) }

@@ -27,7 +27,9 @@ type requestRun struct {
 	request wire.Digest
 }
 
-// Unwrap returns the store's run, whose blocks a checkpoint takes over.
+var _ wire.MarkedRun = (*requestRun)(nil)
+
+// Unwrap implements wire.MarkedRun.
 func (r *requestRun) Unwrap() wire.Run { return r.Run }
 
 // RunOf marks a run as that of a request, so that Fetch can ask for its pages. nil stays nil.

@@ -42,8 +42,6 @@ func New(s *store.Store, pages *tree.PageCache, memory uint64) *Keeper {
 	return &Keeper{store: s, pages: pages, step: int(min(max(memory/4, stepLeast), stepMost))}
 }
 
-var _ tree.Adopter = (*store.Writer)(nil)
-
 // index implements tree.Index.
 type index struct{ of *store.Store }
 
