@@ -92,7 +92,8 @@ func TestCostsFollowTheJobAndNotTheState(t *testing.T) {
 		// A larger store has deeper trees, and fewer of its nodes serve two changes.
 		const growthMost = 3
 		slack := uint64(8 << 20)
-		if name == "crash" || name == "restart" { // a start writes the log to tables, unless a flush has come first
+		// A start writes the log to tables and may compact these, unless the last process has got to that.
+		if name == "start" || name == "crash" || name == "restart" {
 			slack = 32 << 20
 		}
 		if large.Read > growthMost*small.Read+slack || large.Written > growthMost*small.Written+slack {
