@@ -91,11 +91,8 @@ func TestCostsFollowTheJobAndNotTheState(t *testing.T) {
 		small, large := runs[len(runs)-2].Busiest, runs[len(runs)-1].Busiest
 		// A larger store has deeper trees, and fewer of its nodes serve two changes.
 		const growthMost = 3
-		slack := uint64(8 << 20)
-		// A start writes the log to tables and may compact these, unless the last process has got to that.
-		if name == "start" || name == "crash" || name == "restart" {
-			slack = 32 << 20
-		}
+		// A flush or a compaction that earlier writes have caused can fall into any operation.
+		const slack = 32 << 20
 		if large.Read > growthMost*small.Read+slack || large.Written > growthMost*small.Written+slack {
 			t.Errorf("%s: a replica used %+v, and %+v with ten times the files", name, small, large)
 		}
