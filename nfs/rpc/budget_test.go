@@ -215,19 +215,13 @@ func TestServer_slowPeersDoNotGiveWay(t *testing.T) {
 func TestServer_bulkIsBoundedOverAllConnections(t *testing.T) {
 	ts := startServer(t, bulkLimits(time.Hour))
 	ctx := testContext(t)
-	done := make(chan struct{})
+	var mu sync.Mutex
 	most := 0
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for {
-			select {
-			case <-done:
-				return
-			default:
-				most = max(most, ts.Stats().Bulk)
-			}
-		}
-	})
+	ts.observer.Store(new(func() {
+		mu.Lock()
+		defer mu.Unlock()
+		most = max(most, ts.Stats().Bulk)
+	}))
 	var wg sync.WaitGroup
 	for range 20 {
 		c := ts.client(t)
@@ -246,8 +240,8 @@ func TestServer_bulkIsBoundedOverAllConnections(t *testing.T) {
 		}
 	}
 	wg.Wait()
-	close(done)
-	watching.Wait()
+	mu.Lock()
+	defer mu.Unlock()
 	if most > bulkTotal || most == 0 {
 		t.Errorf("peak of %d bytes of bulk data, limit %d", most, bulkTotal)
 	}

@@ -43,6 +43,8 @@ type testServer struct {
 	started chan struct{}   // one element for each procBlock that has begun
 	release chan struct{}   // each element lets one procBlock return
 	running atomic.Int32    // procBlock calls in the handler
+
+	observer atomic.Pointer[func()] // is called in each handler, while its call holds its memory
 }
 
 func startServer(t *testing.T, limits Limits) *testServer {
@@ -98,6 +100,9 @@ func serveAt(t *testing.T, l net.Listener, limits Limits) *testServer {
 }
 
 func (ts *testServer) serve(ctx context.Context, call *Call, reply *xdr.Encoder) Outcome {
+	if observe := ts.observer.Load(); observe != nil {
+		(*observe)()
+	}
 	d := xdr.NewDecoder(call.Args)
 	switch call.Proc {
 	case procNull:
