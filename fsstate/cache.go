@@ -27,6 +27,8 @@ type Cache struct {
 
 	pieces    pieces.Index // of large files
 	piecesMax uint64       // their memory, in bytes
+
+	past past // of snapshots
 }
 
 // NewCache returns an empty cache.
@@ -40,15 +42,15 @@ func NewCache() *Cache {
 func (c *Cache) Clear() {
 	*c = Cache{
 		tree: tree.New(), whole: map[uint64]bool{}, filled: map[uint64]bool{}, large: map[uint64]uint32{}, missed: map[uint64]uint64{},
-		piecesMax: c.piecesMax,
+		piecesMax: c.piecesMax, past: past{objects: map[uint64]*pastObject{}, sights: map[viewer]*keptSight{}},
 	}
 }
 
-// Len returns the number of pairs in the cache, and Size their size in bytes.
+// Len returns the number of pairs in the cache, and Size their size in bytes with that of sights.
 func (c *Cache) Len() uint64 { return c.tree.Reader().Len() }
 
 // Size is described at Len.
-func (c *Cache) Size() uint64 { return c.tree.Reader().Size() }
+func (c *Cache) Size() uint64 { return c.tree.Reader().Size() + c.past.bytes }
 
 // Fill takes the result of what an Attempt has asked for. may decides which objects the cache takes. After a malformed result the
 // cache must be cleared: ok is false.
@@ -106,6 +108,7 @@ func (c *Cache) begin(r *fsop.ObserveResult) {
 	if r.Status != fsop.OK {
 		return
 	}
+	c.past.refused = false // the level may have risen
 	c.state = inodes.State{Super: layout.Super{FeatureLevel: r.FeatureLevel, Seed: r.Seed}}
 	if r.Policy != nil {
 		p, err := inodes.NewPolicy(*r.Policy, inodes.View{Reader: c.tree.Reader(), State: &c.state})
@@ -125,6 +128,10 @@ func (c *Cache) begin(r *fsop.ObserveResult) {
 func (c *Cache) Drop(ino uint64) {
 	if ino == 0 {
 		c.begun, c.hidden = false, ""
+		return
+	}
+	if ino > fsop.InoLast {
+		c.dropPast(ino)
 		return
 	}
 	c.tree.DeleteRange(layout.InodeKey(ino), tree.Key{Hi: ino, Lo: ^uint64(0)})

@@ -35,6 +35,9 @@ func (c *Cache) Attempt(via fsop.FrontEnd, op *fsop.Op) Attempt {
 	if !c.covers(op) {
 		return Attempt{Outcome: Unanswered}
 	}
+	if h := fsop.PastHandle(op.Args); h != nil {
+		return c.attemptPast(op, *h)
+	}
 	if !c.begun {
 		return Attempt{Outcome: Learnable, Learn: c.wanted(op)}
 	}
@@ -57,16 +60,19 @@ func (c *Cache) Attempt(via fsop.FrontEnd, op *fsop.Op) Attempt {
 
 // covers reports whether the cache can answer an operation, at least after a Fill.
 func (c *Cache) covers(op *fsop.Op) bool {
-	if !op.CacheMayAnswer() || fsop.CheckOp(op) != nil || fsop.PastHandle(op.Args) != nil {
+	if !op.CacheMayAnswer() || fsop.CheckOp(op) != nil {
 		return false
 	}
 	if c.begun && (c.state.FeatureLevel == fsop.LevelFirst || !fsop.InForce(c.state.FeatureLevel, op)) {
 		return false
 	}
+	if h := fsop.PastHandle(op.Args); h != nil {
+		return c.coversPast(*h, op.Args)
+	}
 	switch a := op.Args.(type) {
 	case *fsop.Read: // the result of the read itself will help: see LearnContents and LearnPiece
 		return c.filled[a.Object.Ino] || c.pieces.Holds(a.Object.Ino)
-	case *fsop.Lookup: // the cache knows nothing of snapshots
+	case *fsop.Lookup: // the cache does not know which snapshots exist
 		return a.Name != fsop.SnapshotDir && a.Name != c.hidden
 	}
 	return true

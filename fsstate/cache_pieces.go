@@ -17,6 +17,9 @@ const pieceMin = 512
 // LargeFile returns the size of a file whose contents come in pieces (LearnPiece), and what a reader depends on. The size is 0 if the
 // file is small or unknown.
 func (c *Cache) LargeFile(ino uint64) (size uint64, on fsop.Relative) {
+	if o := c.past.objects[ino]; o != nil && o.size > ContentsMax {
+		return o.size, fsop.Relative{Ino: ino, Parent: ino}
+	}
 	n, known := c.inode(ino)
 	if !known || n.Type != fsop.TypeRegular || n.Size <= ContentsMax {
 		return 0, on
@@ -30,15 +33,25 @@ func IsPiece(a *fsop.Read, r *fsop.ReadResult) bool {
 		return false
 	}
 	live := !a.Object.InSnapshot() && r.Attr.Nlink > 0
-	return live && (len(r.Data) >= pieceMin || (r.EOF && len(r.Data) > 0))
+	return live && worthKeeping(r)
+}
+
+func worthKeeping(r *fsop.ReadResult) bool {
+	return len(r.Data) >= pieceMin || (r.EOF && len(r.Data) > 0)
 }
 
 // LearnPiece takes the result of reading a part of a large file, and drops the parts that were used
 // least recently if there are too many. The cache keeps the result. may decides whether the cache
 // takes it. The result must show all changes to the file that Apply has taken.
 func (c *Cache) LearnPiece(a *fsop.Read, r *fsop.ReadResult, may func(ino uint64) bool) {
+	if IsPiece(a, r) && may(Contents(a.Object.Ino)) {
+		c.keepPiece(a, r)
+	}
+}
+
+func (c *Cache) keepPiece(a *fsop.Read, r *fsop.ReadResult) {
 	ino, size := a.Object.Ino, uint64(len(r.Data))
-	if !IsPiece(a, r) || !may(Contents(ino)) || c.HasPiece(ino, a.Offset, a.Offset+size) {
+	if c.HasPiece(ino, a.Offset, a.Offset+size) {
 		return
 	}
 	// The data lie in the frame of a reply, with its head and the labels of its pages. Go rounds a

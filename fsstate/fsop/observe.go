@@ -2,7 +2,8 @@ package fsop
 
 // Fill reads an object for a Cache (fsstate/cache.go): its attributes, and its extended attributes if
 // they are small. The result is an ObserveResult. It names the export root of each inode, so no answer
-// of the Cache depends on the directories above.
+// of the Cache depends on the directories above. In a snapshot it brings what the operation's user
+// sees instead, and a directory comes in parts (fsstate/sight.go).
 type Fill struct {
 	Object   Handle
 	Begin    bool   // the Cache is empty: it also needs to know at which level queries are answered

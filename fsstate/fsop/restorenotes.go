@@ -7,9 +7,10 @@ package fsop
 //   - a restore's copy at another path is no more open than its source (restore/copyrights.go),
 //   - a restore keeps what users change while it runs (restore/meanwhile.go), and names its
 //     exceptions (ListRestoreNotes),
-//   - all snapshots have narrow inode numbers (inodes/numbers.go).
+//   - all snapshots have narrow inode numbers (inodes/numbers.go),
+//   - a Fill may name an object in a snapshot (fsstate/sight.go). Earlier levels answer ESTALE.
 //
-// Caches are not concerned: they have nothing of snapshots.
+// Caches of release 0.11 are not concerned: they have nothing of snapshots.
 const LevelToday FeatureLevel = 11
 
 // ListRestoreNotes reads a bounded part of the notes of the last restore. It is for operators.

@@ -16,6 +16,10 @@ type Object = uint64
 // Settings is the object that all answers depend on. Only a recall of everything ends its watch.
 const Settings Object = 0
 
+// Derived is the first of the objects that no description of a change has. A cache cannot follow its
+// own changes to those, so they are recalled from it, too.
+const Derived Object = 3 << 62
+
 // Term is how long a client may rely on a lease, from the moment when it asked. It is the longest
 // time for which a client that has crashed delays the others.
 const Term = 500 * time.Millisecond

@@ -102,6 +102,12 @@ func (g *Grantor) changedBy(by wire.ClientID, objects []Object, now int64) {
 	for _, c := range g.order {
 		if c.id != by {
 			g.recallWatched(c, objects, now)
+			continue
+		}
+		for i, o := range objects {
+			if o >= Derived {
+				g.recallWatched(c, objects[i:i+1], now)
+			}
 		}
 	}
 }

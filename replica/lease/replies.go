@@ -94,6 +94,9 @@ func (g *Grantor) extend(c *client, e Effects) bool {
 	}
 	existed := len(e.Changed) - e.Made
 	for _, o := range e.Changed[:existed] {
+		if o >= Derived {
+			continue
+		}
 		if !c.watches(o) {
 			return false
 		}

@@ -20,6 +20,39 @@ func RightsToday(v inodes.View, who Caller, c *fsop.Cred, old *inodes.Inode) uin
 	return u.rights
 }
 
+// guardsMax bounds the result of GuardsToday.
+const guardsMax = 64
+
+// GuardsToday returns the live inodes whose existence, rights and directories alone decide RightsToday,
+// beside the policy. known is false if the object is gone or has several names, because then more
+// decides. It is also false if the user has lost all rights, and so must not learn where the object is.
+func GuardsToday(v inodes.View, who Caller, c *fsop.Cred, old *inodes.Inode) (guards []uint64, known bool) {
+	if inodes.Owns(c, old) {
+		return nil, true
+	}
+	var live inodes.Inode
+	if !v.Present().Inode(old.Ino, &live) || live.Gen != old.Gen || live.Parent == 0 {
+		return nil, false
+	}
+	w := witness{user: user{policy: v.State.Policy, who: who, cred: *c, rights: inodes.MayRead | inodes.MayExec}}
+	if all := (inodes.Guards{Then: v, Judge: &w}); !all.Pass(old) {
+		return nil, false
+	}
+	return append(w.directories, live.Ino), true
+}
+
+// witness is a user who notes the directories on the way.
+type witness struct {
+	user
+	directories []uint64
+}
+
+// Directory implements inodes.Judge.
+func (w *witness) Directory(n *inodes.Inode) bool {
+	w.directories = append(w.directories, n.Ino)
+	return len(w.directories) < guardsMax && w.user.Directory(n)
+}
+
 // user is the inodes.Judge for one caller. It collects the rights that all guards leave.
 type user struct {
 	policy *inodes.Policy

@@ -117,6 +117,7 @@ func (t *Table) Put(n *Inode) {
 	}
 	t.preserveInode(n.Ino)
 	t.recount(n.Ino, n)
+	t.noteGuard(n)
 	t.putRecord(n)
 	t.effects.Note(layout.InodeKey(n.Ino))
 }
@@ -199,6 +200,7 @@ func (t *Table) erasePairs(n *Inode) {
 // uncount takes an inode out of the file system's totals and the gateways' caches.
 func (t *Table) uncount(n *Inode) {
 	t.effects.Note(layout.InodeKey(n.Ino))
+	t.noteGuardGone(n)
 	t.State.Bytes -= n.Used
 	t.State.Inodes--
 }

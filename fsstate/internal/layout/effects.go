@@ -17,6 +17,8 @@ type Effects struct {
 	notes []byte     // facts that follow the pairs (notes.go)
 	rules bool       // it changed how queries are answered, such as the export policy
 	buf   []byte
+
+	derived []uint64 // the changed objects that are no inodes (derived.go)
 }
 
 // Note records that a pair has changed, or is about to.
@@ -25,14 +27,20 @@ func (e *Effects) Note(k tree.Key) { e.pairs = append(e.pairs, k) }
 // Made records that an inode is new.
 func (e *Effects) Made(ino uint64) { e.made = append(e.made, ino) }
 
+// Derive records that a derived object has changed.
+func (e *Effects) Derive(object uint64) { e.derived = append(e.derived, object) }
+
 // Within records an inode's export root.
 func (e *Effects) Within(ino, region uint64) { e.notes = AppendRegion(e.notes, ino, region) }
 
 // Reset begins an operation. An Invalidate counts until Take reports it.
-func (e *Effects) Reset() { e.pairs, e.made, e.notes = e.pairs[:0], e.made[:0], e.notes[:0] }
+func (e *Effects) Reset() {
+	e.pairs, e.made, e.notes, e.derived = e.pairs[:0], e.made[:0], e.notes[:0], e.derived[:0]
+}
 
 // Inodes is fsstate's FS.Changed.
 func (e *Effects) Inodes(to []uint64) (inos []uint64, made int) {
+	to = append(to, e.derived...)
 	for i, k := range e.pairs {
 		repeated := i > 0 && k.Hi == e.pairs[i-1].Hi
 		if !repeated && !slices.Contains(e.made, k.Hi) {
@@ -55,7 +63,7 @@ func (e *Effects) Escalate() {
 
 // Take is fsstate's FS.Effects. r reads the state after the operation.
 func (e *Effects) Take(r tree.Reader, describe bool) (names, rules bool, description []byte) {
-	names, rules = len(e.pairs) > 0, e.rules
+	names, rules = len(e.pairs)+len(e.derived) > 0, e.rules
 	e.rules = false
 	if !describe {
 		return names, rules, nil
