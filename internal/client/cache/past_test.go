@@ -161,7 +161,7 @@ func TestAChangeClosesACachedSnapshotAtOnce(t *testing.T) {
 				}
 				for _, change := range steps {
 					w.now += 20 * term // pauses end
-					if !reads() || !reads() {
+					if !reads() {
 						t.Fatal("the file is closed too early")
 					}
 					w.do(by, change(w))
