@@ -221,6 +221,7 @@ type origin struct {
 	lost        *losses            // or nil
 	taken       time.Time          // of a mirror's state
 	received    uint64             // bytes, from a running cluster
+	unchanged   bool               // a mirror has kept its state, so stored and certificate are empty
 }
 
 // fill gets the state. Its files can be read until done is called.
@@ -345,7 +346,7 @@ func (c Create) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 		return origin{}, err
 	}
 	at := replica.Stored{CheckpointRef: copied.At, Signed: copied.At.Seq}
-	return origin{history: history{copied.Chain, file}, stored: at, certificate: replica.EncodeCertificate(copied.Proof), received: copied.Bytes}, nil
+	return origin{history: history{copied.Chain, file}, stored: at, certificate: replica.EncodeCertificate(copied.Proof), received: copied.Bytes, unchanged: copied.Unchanged}, nil
 }
 
 // advice names the flags that help without a quorum.

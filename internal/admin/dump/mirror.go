@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/hex"
@@ -17,6 +18,7 @@ import (
 	"bfsd/replica/config"
 	"bfsd/replica/epoch"
 	"bfsd/replica/epoch/follow"
+	"bfsd/replica/wire"
 )
 
 // Mirrored describes a run of bfsd mirror.
@@ -74,7 +76,7 @@ func (c Create) update(ctx context.Context, m *mirror.Mirror, file *config.Clust
 	ctx, m.Failed = context.WithCancelCause(ctx)
 	defer m.Failed(nil)
 	began := time.Now()
-	from, err := c.copy(ctx, file, epochs, m)
+	from, err := c.copy(ctx, file, epochs, clusterWatch{m, epochs, text})
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
@@ -82,20 +84,23 @@ func (c Create) update(ctx context.Context, m *mirror.Mirror, file *config.Clust
 	if err != nil {
 		return nil, cmp.Or(tooOld, err)
 	}
-	// The mirror must prove its state without the cluster, so this uses only what it will store.
-	chain := from.encodeLinks()
-	own, err := decodeHistory(text, chain)
-	if err != nil {
-		return nil, err
-	}
-	signers, err := own.signers(from.stored.CheckpointRef, from.certificate)
-	if err != nil {
-		return nil, err
-	}
-	if err := m.Commit(mirror.State{
+	state := mirror.State{
 		Sequence: uint64(from.stored.Seq), Root: tree.Ref{Digest: from.stored.Root}, Taken: began,
-		Certificate: from.certificate, Chain: chain, ClusterFile: text,
-	}); err != nil {
+		Certificate: from.certificate, Chain: from.encodeLinks(), ClusterFile: text,
+	}
+	if from.unchanged {
+		state = *m.State()
+	}
+	signers, err := signersOf(&state)
+	if err != nil {
+		return nil, err
+	}
+	if from.unchanged {
+		err = m.Confirm(began)
+	} else {
+		err = m.Commit(state)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := m.Compact(ctx); err != nil {
@@ -108,6 +113,31 @@ func (c Create) update(ctx context.Context, m *mirror.Mirror, file *config.Clust
 		return nil, fmt.Errorf("the changes have arrived, but only a newer release can read them: %w", tooOld)
 	}
 	return &Mirrored{*m.State(), signers, from.received, m.Written()}, nil
+}
+
+// signersOf uses only what a mirror stores, because that must prove its state without the cluster.
+func signersOf(s *mirror.State) (Signers, error) {
+	own, err := decodeHistory(s.ClusterFile, s.Chain)
+	if err != nil {
+		return Signers{}, err
+	}
+	return own.signers(wire.CheckpointRef{Seq: wire.Seq(s.Sequence), Root: s.Root.Digest}, s.Certificate)
+}
+
+// clusterWatch takes another cluster.toml or chain for a change, because a mirror stores both.
+type clusterWatch struct {
+	*mirror.Mirror
+	epochs      *follow.Keeper
+	clusterFile []byte
+}
+
+// IsCurrent implements transfer.Holder.
+func (w clusterWatch) IsCurrent(self wire.ClientID, ask func(op []byte) ([]byte, error)) (bool, error) {
+	s, chain := w.State(), history{Chain: w.epochs.Chain()}.encodeLinks()
+	if s == nil || !bytes.Equal(s.ClusterFile, w.clusterFile) || !bytes.Equal(s.Chain, chain) {
+		return false, nil
+	}
+	return w.Mirror.IsCurrent(self, ask)
 }
 
 // admit ends the run of a mirror that has refused its cluster, unless discard names its state.

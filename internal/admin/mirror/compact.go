@@ -12,7 +12,8 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// Compact frees the space of earlier states, unless somebody reads the mirror. It must follow Commit.
+// Compact frees the space of earlier states, unless somebody reads the mirror. It must follow Commit
+// or Confirm.
 //
 // Garbage may reach a quarter of the state. For each further byte of it, one and a half may move out
 // of the emptiest segments. So a run writes in proportion to its changes, and the log stays below

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"bfsd/internal/base/tree"
 	"bfsd/internal/test/kit"
@@ -65,12 +66,18 @@ func (s *site) run() (written uint64) {
 }
 
 func (s *site) scrub() (lost uint64) {
-	m, err := Open(s.dir)
-	kit.Must(s.t, err)
-	defer m.Close()
-	lost, err = m.Scrub(s.t.Context(), false, func(_, _ uint64) {})
-	kit.Must(s.t, err)
+	lost, _ = s.scrubAfter(scrubPeriod)
 	return lost
+}
+
+// scrubAfter is a run's scrub, some time after the last one.
+func (s *site) scrubAfter(pause time.Duration) (lost, goal uint64) {
+	m := s.open()
+	defer m.Close()
+	m.head.Scrubbed = time.Now().Add(-pause)
+	lost, err := m.Scrub(s.t.Context(), false, func(_, total uint64) { goal = total })
+	kit.Must(s.t, err)
+	return lost, goal
 }
 
 func (s *site) size() uint64 {
@@ -173,14 +180,23 @@ func TestDamageIsFoundAndOnlyThatIsFetched(t *testing.T) {
 	}
 }
 
-func TestScrubsOfALargeMirrorTakeTurns(t *testing.T) {
-	tier.Long(t)
-	s := newSite(t, scrubLeast/tree.ValueMax+40*mebibyte)
-	s.damage("nodes/0000000012", 500_000)
-	first := s.scrub()
+func TestScrubsReadAllInAWeekAndEachOnlyItsShare(t *testing.T) {
+	const runs = 14
+	s := newSite(t, mebibyte)
 	s.damage("nodes/0000000000", 500_000)
-	if second, third := s.scrub(), s.scrub(); first != 0 || second == 0 || third == 0 {
-		t.Errorf("three scrubs find %d, %d and %d bytes", first, second, third)
+	s.damage("nodes/0000000000", 1_050_000)
+	var found []int
+	for run := range runs {
+		lost, goal := s.scrubAfter(scrubPeriod / runs)
+		if goal > s.size()/(runs-1) {
+			t.Errorf("run %d reads %d of %d bytes", run, goal, s.size())
+		}
+		if lost > 0 {
+			found = append(found, run)
+		}
+	}
+	if len(found) != 2 || found[0] < runs/3 || found[1] < runs*5/6 {
+		t.Errorf("the runs %v find damage, which lies in the middle and at the end", found)
 	}
 }
 

@@ -7,11 +7,8 @@ import (
 	"bfsd/internal/base/tree"
 )
 
-// Each Scrub reads its share of scrubPeriod, and at least scrubLeast bytes.
-const (
-	scrubPeriod = 7 * 24 * time.Hour
-	scrubLeast  = 256 << 20
-)
+// Each Scrub reads its share of scrubPeriod.
+const scrubPeriod = 7 * 24 * time.Hour
 
 // scan is a walk through the draft that can go on in a later run.
 type scan struct {
@@ -51,7 +48,7 @@ func (m *Mirror) Scrub(ctx context.Context, all bool, progress func(done, total 
 func (m *Mirror) nextScrub(all bool) *scan {
 	h := &m.head
 	share := min(time.Since(h.Scrubbed).Abs().Seconds()/scrubPeriod.Seconds(), 1)
-	goal := max(scrubLeast, uint64(share*float64(h.Draft.Size)))
+	goal := uint64(share * float64(h.Draft.Size))
 	if all || goal >= h.Draft.Size {
 		return &scan{Goal: h.Draft.Size, Whole: true, Asked: all}
 	}
@@ -95,7 +92,9 @@ func (m *Mirror) step(ctx context.Context, s *scan, report func(), wanted func(t
 			s.Next = first
 			return tree.Skip
 		}
-		s.Done += uint64(r.Len)
+		if first.Compare(from) >= 0 { // the way down to there must not use up a small share
+			s.Done += uint64(r.Len)
+		}
 		if r.Inner() {
 			report()
 		}

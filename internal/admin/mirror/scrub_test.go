@@ -30,9 +30,11 @@ func (s *site) health() Health {
 }
 
 // scrubsOf returns how many scrubs it takes if each is interrupted after some bytes.
-func (s *site) scrubsOf(bytes uint64, all bool) int {
+// The last one has ended a pause ago.
+func (s *site) scrubsOf(bytes uint64, pause time.Duration, all bool) int {
 	for runs := 1; runs < 10; runs++ {
 		m := s.open()
+		m.head.Scrubbed = time.Now().Add(-pause)
 		ctx, stop := context.WithCancel(s.t.Context())
 		_, err := m.Scrub(ctx, all, func(done, _ uint64) {
 			if done > bytes {
@@ -57,7 +59,7 @@ func TestAnInterruptedScrubGoesOnWhereItStopped(t *testing.T) {
 		s := newSite(t, 4*mebibyte)
 		s.damage("nodes/0000000000", 500_000)
 		s.damage("nodes/0000000000", 4_000_000)
-		if runs, damaged := s.scrubsOf(1<<20, all), s.health().Damaged; runs < 3 || runs > 5 || damaged < 2*tree.ValueMax {
+		if runs, damaged := s.scrubsOf(1<<20, scrubPeriod, all), s.health().Damaged; runs < 3 || runs > 5 || damaged < 2*tree.ValueMax {
 			t.Errorf("all = %v: %d runs of a quarter each find %d bytes", all, runs, damaged)
 		}
 		s.run()
@@ -66,9 +68,8 @@ func TestAnInterruptedScrubGoesOnWhereItStopped(t *testing.T) {
 }
 
 func TestAnInterruptedScrubOfAPartEndsAtItsGoal(t *testing.T) {
-	tier.Long(t)
-	s := newSite(t, scrubLeast/tree.ValueMax+40*mebibyte)
-	if runs := s.scrubsOf(scrubLeast*9/16, false); runs != 2 {
+	s := newSite(t, 4*mebibyte)
+	if runs := s.scrubsOf(5<<20/4, scrubPeriod/2, false); runs != 2 {
 		t.Errorf("it takes %d runs", runs)
 	}
 }
