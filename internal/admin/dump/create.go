@@ -30,6 +30,7 @@ import (
 	"bfsd/replica/refusal"
 	"bfsd/replica/transfer"
 	"bfsd/replica/wire"
+	"bfsd/replica/wire/pagehash"
 )
 
 // Progress begins to show a step. set gets bytes, with a total of 0 while that is unknown.
@@ -231,6 +232,7 @@ func (c Create) fill(ctx context.Context, file *config.Cluster, state *fsstate.F
 	service := fsservice.New(state, 0)
 	if c.Stopped == nil {
 		state.CachePages(pages, pagesAtHand)
+		state.PageCache().HashPagesWith(pagehash.Sum)
 		epochs, err := clusterdir.OpenChain(file, c.Config)
 		if err == nil {
 			from, err = c.copyKnown(ctx, file, epochs, service, &spaceCheck{pages: pages, dir: c.place("").Dir(), output: c.Output, snapshot: c.Snapshot != ""})

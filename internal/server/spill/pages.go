@@ -16,6 +16,10 @@ import (
 
 // Pages is an fsstate.PageStore and a tree.Scratch. Only one goroutine may use it.
 type Pages struct {
+	// OnlyNew says that Put replaces no page, which saves a search for each key that comes out of
+	// order. If it does all the same, the old page keeps its space.
+	OnlyNew bool
+
 	*index
 	file io.ReaderAt
 	temp *temp  // file, if that is a temporary one
@@ -92,8 +96,10 @@ func (p *Pages) flush() error {
 func (p *Pages) Put(key, value []byte) error {
 	if bytes.Compare(key, p.last) > 0 {
 		p.last = append(p.last[:0], key...)
-	} else if err := p.free(key, key); err != nil {
-		return err
+	} else if !p.OnlyNew {
+		if err := p.free(key, key); err != nil {
+			return err
+		}
 	}
 	if len(value) >= tree.PageMin {
 		return p.Keep(key, value, 0)
