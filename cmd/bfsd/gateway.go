@@ -26,7 +26,7 @@ type gatewayCmd struct {
 	configFlag
 	NFS    string `name:"nfs" default:"127.0.0.1:12049" placeholder:"HOST:PORT" nonempty:"" help:"Serve NFS and MOUNT here (${default})."`
 	Status string `placeholder:"HOST:PORT" help:"Serve a status page of the cluster here, Prometheus metrics at /metrics, and the probes /healthz and /readyz."`
-	Netns  string `placeholder:"NAME" nonempty:"" help:"Serve in this network namespace (ip netns), which lets the machine's own NFS client take locks: see docs/locks.md."`
+	Netns  string `env:"BFSD_NETNS" placeholder:"NAME" nonempty:"" help:"Serve in this network namespace (ip netns), which lets the machine's own NFS client take locks: see docs/locks.md."`
 	Dir    string `placeholder:"DIR" nonempty:"" help:"Remember changes of the replicas here (default: systemd's StateDirectory, or the directory of its key)."`
 	keyFlags
 	frontendFlags

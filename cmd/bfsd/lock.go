@@ -82,6 +82,8 @@ func describeLock(o *operator.Operator, l audit.Lock, machines map[string]string
 		d.State = "waits"
 	} else if l.Lapsed {
 		d.State = "expired"
+	} else if l.IsCover() {
+		d.State = "covers"
 	}
 	if l.Exclusive {
 		d.Mode = "write"

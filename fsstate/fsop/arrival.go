@@ -26,6 +26,11 @@ type Arrival struct {
 	// lock on the file.
 	Fenced bool
 	Owner  uint32
+	// Cover is the number of a cover of the client that counts as Owner's lock; 0: none does. With
+	// WantsCover, a Lock takes that cover instead if it can. Levels below LevelCovers refuse an
+	// operation that has a number.
+	Cover      uint16
+	WantsCover bool
 
 	// Pipeline may be nil. Levels below LevelSpace refuse an operation that has one.
 	Pipeline *Pipeline
@@ -50,10 +55,12 @@ type Answer struct {
 
 // arrivalMark begins an arrival and an answer. msgpack never uses this byte, so levels without
 // arrivals refuse the operation. ClientMark begins an arrival with a client instead. Fenced (1),
-// Owner (4), Via and Name follow, each name after a byte with its length.
+// Owner (4), Via and Name follow, each name after a byte with its length. After coverMark, Cover (2)
+// and WantsCover (1) precede the names.
 const (
 	arrivalMark = 0xc1
 	ClientMark  = 0xc2
+	coverMark   = 0xc8
 	arrivalLen  = 1 + 8 + len(Conn{}) + 4 + 1
 	answerLen   = 1 + 8 + 1
 )
@@ -71,17 +78,27 @@ func AppendArrival(b []byte, a *Arrival) []byte {
 	} else {
 		b = a.Pipeline.appendTo(b)
 	}
-	mark := byte(arrivalMark)
-	if a.Client.Name != "" {
-		mark = ClientMark
-	}
+	mark := a.mark()
 	b = binary.BigEndian.AppendUint64(append(b, mark), a.Seen)
 	b = binary.BigEndian.AppendUint32(append(b, a.Conn[:]...), a.First)
 	if b = append(b, Flag(a.Past)); mark == arrivalMark {
 		return b
 	}
 	b = binary.BigEndian.AppendUint32(append(b, Flag(a.Fenced)), a.Owner)
+	if mark == coverMark {
+		b = append(binary.BigEndian.AppendUint16(b, a.Cover), Flag(a.WantsCover))
+	}
 	return AppendShort(AppendShort(b, a.Client.Via), a.Client.Name)
+}
+
+func (a *Arrival) mark() byte {
+	switch {
+	case a.Client.Name == "":
+		return arrivalMark
+	case a.Cover == 0:
+		return ClientMark
+	}
+	return coverMark
 }
 
 // CutArrival splits an operation from its arrival, nil if it has none.
@@ -127,6 +144,8 @@ func splitArrival(op []byte) (call, rest []byte) {
 // ArrivalInForce reports whether a feature level knows the form of an arrival.
 func ArrivalInForce(level FeatureLevel, a *Arrival) bool {
 	switch {
+	case a.Cover != 0:
+		return level >= LevelCovers
 	case a.Order != nil && a.Order.Sorted:
 		return level >= LevelSorted
 	case a.Order != nil:
@@ -139,18 +158,27 @@ func ArrivalInForce(level FeatureLevel, a *Arrival) bool {
 	return level >= LevelData
 }
 
-// clientAt is where the client's two names begin in a call with ClientMark.
-const clientAt = arrivalLen + 5
+// clientAt is where the client's two names begin in a call with ClientMark, and coveredAt with
+// coverMark.
+const (
+	clientAt  = arrivalLen + 5
+	coveredAt = clientAt + 3
+)
 
 // cutCall is splitArrival without the order or pipeline.
 func cutCall(op []byte) (call, rest []byte) {
 	if len(op) >= arrivalLen && op[0] == arrivalMark {
 		return op[:arrivalLen], op[arrivalLen:]
 	}
-	if len(op) < clientAt || op[0] != ClientMark {
+	switch {
+	case len(op) >= clientAt && op[0] == ClientMark:
+		rest = op[clientAt:]
+	case len(op) >= coveredAt && op[0] == coverMark && binary.BigEndian.Uint16(op[clientAt:]) != 0: // ArrivalInForce needs the number
+		rest = op[coveredAt:]
+	default:
 		return nil, op
 	}
-	_, rest, _ = cutShortBytes(op[clientAt:])
+	_, rest, _ = cutShortBytes(rest)
 	name, rest, _ := cutShortBytes(rest)
 	if len(name) == 0 {
 		return nil, op
@@ -162,11 +190,17 @@ func cutCall(op []byte) (call, rest []byte) {
 func decodeCall(b []byte) *Arrival {
 	a := &Arrival{Seen: binary.BigEndian.Uint64(b[1:]), First: binary.BigEndian.Uint32(b[25:]), Past: b[29] != 0}
 	copy(a.Conn[:], b[9:])
-	if b[0] == ClientMark {
-		a.Fenced, a.Owner = b[arrivalLen] != 0, binary.BigEndian.Uint32(b[arrivalLen+1:])
-		a.Client.Via, b, _ = CutShort(b[clientAt:])
-		a.Client.Name, _, _ = CutShort(b)
+	if b[0] == arrivalMark {
+		return a
 	}
+	a.Fenced, a.Owner = b[arrivalLen] != 0, binary.BigEndian.Uint32(b[arrivalLen+1:])
+	names := b[clientAt:]
+	if b[0] == coverMark {
+		a.Cover, a.WantsCover = binary.BigEndian.Uint16(names), names[2] != 0
+		names = b[coveredAt:]
+	}
+	a.Client.Via, names, _ = CutShort(names)
+	a.Client.Name, _, _ = CutShort(names)
 	return a
 }
 

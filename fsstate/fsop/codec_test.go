@@ -64,6 +64,8 @@ func sampleOps() []*Op {
 		&SetSnapshots{Command: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
+		&Uncover{Ino: 2, Cover: 3, Owner: LockOwner{Client: LockClient{Name: "nfs4/a"}, SVID: 4}, Locks: []CoveredLock{{LockRange{1, 2}, true}}},
+		&PauseCovers{Ino: 2},
 		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreCommand{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
@@ -164,6 +166,8 @@ func sampleResults() map[Kind]Result {
 		KindUpkeep:         &UpkeepResult{More: true},
 		KindLockHeld:       &LockHeldResult{Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}}, Lapsed: []uint64{7}},
 		KindLockForget:     &LockResult{Wake: true},
+		KindUncover:        &LockResult{Wake: true},
+		KindPauseCovers:    &LockResult{},
 		KindGetKeys:        &GetKeysResult{Version: 3, Keys: []MemberKey{{Member: 100, Number: 2, Version: 3, Key: []byte("key")}}},
 		KindListExports:    &ListExportsResult{Exports: []ExportEntry{{Path: "/a", Machines: []string{"10.0.0.0/8"}}}},
 	})

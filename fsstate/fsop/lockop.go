@@ -183,7 +183,9 @@ type LockRenew struct {
 // LockResult answers the operations that change the lock table.
 type LockResult struct {
 	Head
-	Blocked bool // for a Lock with EAGAIN: it waits. For a fenced Unlock: the owner still blocks others on the file
+	// Blocked says for a Lock with EAGAIN that it waits, and with OK that it has taken a cover. For a
+	// fenced Unlock it says that the owner still blocks others on the file.
+	Blocked bool
 	Wake    bool // waiting requests were granted
 }
 

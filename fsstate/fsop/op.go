@@ -89,6 +89,8 @@ const (
 	KindRenewHandles
 	KindCheckHandles
 	KindListRestoreNotes
+	KindUncover
+	KindPauseCovers
 	KindEnd
 )
 

@@ -186,4 +186,8 @@ var operations = [KindEnd]operation{
 	KindCheckHandles: from(LevelRenewal, describe[CheckHandles, CheckHandlesResult]("CheckHandles", changesNothing, nil, nil)),
 
 	KindListRestoreNotes: from(LevelToday, describe[ListRestoreNotes, ListRestoreNotesResult]("ListRestoreNotes", changesNothing, nil, nil)),
+
+	// Uncover names no objects: a gateway must be able to end its cover after the export was closed.
+	KindUncover:     from(LevelCovers, describe[Uncover, LockResult]("Uncover", changesLocks, nil, (*Uncover).check)),
+	KindPauseCovers: from(LevelCovers, describe[PauseCovers, LockResult]("PauseCovers", changesLocks, nil, nil)),
 }

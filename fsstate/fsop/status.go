@@ -39,4 +39,5 @@ const (
 	E2BIG      // the value of an extended attribute is too large
 	ENXIO      // Seek finds nothing
 	EORDER     // a Write has overtaken one that it should follow: see Order
+	ECOVERED   // only covers are in the way of a lock: ask again
 )

@@ -53,7 +53,10 @@ func EncodedWork(b []byte, level FeatureLevel) int {
 	if kind, ok := peekKind(b); ok && heavy[kind] == 0 { // replicas ask this of every request
 		return 0
 	}
-	_, b = splitArrival(b)
+	call, b := splitArrival(b)
+	if len(call) > 0 && call[0] == coverMark && level < LevelCovers {
+		return 0
+	}
 	op, err := DecodeOp(b)
 	if err != nil || !InForce(level, op) || level < heavy[op.Args.Kind()] {
 		return 0

@@ -26,7 +26,8 @@
 //
 // Package internal/clients owns the records of all this, and their mutex. There, changes under a
 // lock are fenced (fence.go), the memory of locks is a cache (holdings.go), a client that waits for
-// a lock is called back (waiters.go), and an open file outlives its last name (removed.go).
+// a lock is called back (waiters.go), a gateway's own machine locks from memory (cover.go), and an
+// open file outlives its last name (removed.go).
 //
 // Start with Server.Serve (server.go), then request.go, which decodes a call, and compound.go,
 // which has the table of operations.

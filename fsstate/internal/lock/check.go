@@ -43,7 +43,14 @@ func Check(v View, report layout.Report) {
 		}
 		return true
 	})
-	report.Stray(v.Reader, tree.Key{Hi: lockPolls + 1}, tree.Key{Hi: layout.RemovedTag})
+	report.Stray(v.Reader, tree.Key{Hi: lockPolls + 1}, tree.Key{Hi: lockPauses})
+	v.Scan(tree.Key{Hi: lockPauses}, allPaused, func(key tree.Key, b []byte) bool {
+		if len(b) != 8 || v.State.FeatureLevel < fsop.LevelCovers {
+			report("lock table: the pause %d of covers is malformed", key.Lo)
+		}
+		return true
+	})
+	report.Stray(v.Reader, tree.Key{Hi: lockPauses, Lo: allPaused.Lo + 1}, tree.Key{Hi: layout.RemovedTag})
 }
 
 type lockChecker struct {
@@ -65,18 +72,22 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 		k.endFile()
 		k.ino = ino
 	}
-	k.seen++
 	if n := new(inodes.Inode); !k.AnyInode(ino, n) || n.Type != fsop.TypeRegular {
 		k.report("lock table: a record on inode %d, which is not a file", ino)
 	}
 	var owner lockOwner
 	var ok bool
+	counts := uint64(1)
 	switch key.Lo & lockKind {
 	case lockHeld, lockLost:
 		var h heldLock
 		known := key.Lo&lockKind == lockHeld || k.State.FeatureLevel >= fsop.LevelLostLocks
 		ok = known && h.decode(id, b) && h.first <= h.last && h.last <= fsop.SizeMax
+		if h.owner.cover {
+			ok = ok && key.Lo&lockKind == lockHeld && k.State.FeatureLevel >= fsop.LevelCovers && h.first == 0 && h.last == fsop.SizeMax
+		}
 		owner = h.owner
+		counts += uint64(h.reserved())
 	case lockWanted:
 		var r lockRequest
 		ok = r.decode(id, b) && r.first <= r.last && r.last <= fsop.SizeMax && r.since <= k.State.Last
@@ -93,8 +104,9 @@ func (k *lockChecker) record(key tree.Key, b []byte) bool {
 	if k.records[owner.client] == 0 {
 		k.order = append(k.order, owner.client)
 	}
-	k.records[owner.client]++
-	k.on[[2]uint64{owner.client, ino}]++
+	k.seen += counts
+	k.records[owner.client] += counts
+	k.on[[2]uint64{owner.client, ino}] += counts
 	return true
 }
 
@@ -107,7 +119,8 @@ func (k *lockChecker) endFile() {
 		for j := i + 1; j < len(held) && held[j].first <= a.last+1; j++ { // those that overlap or touch it; last is SizeMax at most
 			b := &held[j]
 			mine := a.owner == b.owner && (a.overlaps(b.first, b.last) || a.exclusive == b.exclusive && adjacent(a, b))
-			if mine || a.conflicts(b) {
+			reclaimed := a.includes(b) || b.includes(a)
+			if mine || (a.conflicts(b) && !reclaimed) {
 				k.report("lock table: locks %d and %d on file %d conflict", min(a.id, b.id), max(a.id, b.id), k.ino)
 			}
 		}

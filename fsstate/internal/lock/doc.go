@@ -3,7 +3,7 @@
 // It owns the keys from layout.LockTag on that record.go lists. It reads inodes but changes none,
 // and knows neither protocol.
 //
-// Start reading at lock.go, then wait.go.
+// Start reading at lock.go, then wait.go and cover.go.
 //
 // Locks are replicated state (fsop/lockop.go), including waiting clients and notices not yet
 // delivered, so restarts lose no lock and need no grace period. A front end records in the state

@@ -67,12 +67,17 @@ func (table *Table) listName(c *lockClient) {
 	l.dropClient(c.number)
 }
 
-// HoldsLock reports whether the owner that an arrival names holds any lock on a file.
+// HoldsLock reports whether the owner that an arrival names holds any lock on a file, or may
+// under the cover that it names.
 func (table *Table) HoldsLock(a *fsop.Arrival, ino uint64) bool {
 	l := locking{Table: table}
 	return slices.ContainsFunc(table.view().roaming(&a.Client), func(c lockClient) bool {
 		_, some := table.tree.Get(IndexKey(c.number, ino))
-		return some && len(l.file(ino).held.of(lockOwner{client: c.number, svid: a.Owner})) > 0
+		if !some {
+			return false
+		}
+		f := l.file(ino)
+		return len(f.held.of(lockOwner{client: c.number, svid: a.Owner})) > 0 || f.coverOf(c.number, a.Cover) != nil
 	})
 }
 
@@ -105,7 +110,7 @@ func (v View) Held(via fsop.FrontEnd, a *fsop.LockHeld) *fsop.LockHeldResult {
 		for _, ino := range files {
 			v.eachHeld(ino, 0, fsop.SizeMax, func(h *heldLock, record []byte) {
 				if h.owner.client == c.number && h.decode(h.id, record) {
-					add(fsop.Holding{Ino: ino, SVID: h.owner.svid, OH: h.oh, Range: rangeOf(h.first, h.last)})
+					add(h.holding(ino))
 				}
 			})
 			for _, s := range v.sharesOn(ino) {
@@ -116,6 +121,14 @@ func (v View) Held(via fsop.FrontEnd, a *fsop.LockHeld) *fsop.LockHeldResult {
 		}
 	}
 	return r
+}
+
+func (h *heldLock) holding(ino uint64) fsop.Holding {
+	span := rangeOf(h.first, h.last)
+	if h.owner.cover {
+		span.Offset = fsop.CoverMark
+	}
+	return fsop.Holding{Ino: ino, SVID: h.owner.svid, OH: h.oh, Range: span}
 }
 
 // Forget executes fsop.LockForget.
@@ -141,9 +154,17 @@ func (l *locking) dropHolding(client uint64, h fsop.Holding) {
 		}
 		return
 	}
+	f := l.file(h.Ino)
+	if cover := f.coverOf(client, uint16(h.SVID)); cover != nil && cover.holding(h.Ino) == h {
+		l.endCover(h.Ino, cover)
+		return
+	}
 	owner := lockOwner{client: client, svid: h.SVID}
 	first, last, s := fsop.Bounds(h.Range)
-	if f := l.file(h.Ino); s != fsop.OK || f.splits(owner, first, last) && (len(f.held.all) >= PerFileMax || !l.room(client, 1)) {
+	if s != fsop.OK {
+		return
+	}
+	if f.splits(owner, first, last) && (f.size() >= PerFileMax || !l.room(client, 1)) {
 		return
 	}
 	for _, held := range slices.Clone(l.file(h.Ino).held.of(owner)) {

@@ -21,6 +21,7 @@ type fileLocks struct {
 	requests  records[*lockRequest]
 	exclusive spans
 	shared    spans
+	covers    int               // among held
 	level     fsop.FeatureLevel // in force when it was read
 	heard     fsop.Time         // no client with locks here was last heard from before this; 0 if that is unknown
 }
@@ -91,13 +92,18 @@ func (table *Table) ClearCache() { table.lockFiles = nil }
 func (f *fileLocks) addHeld(h *heldLock) {
 	f.held.add(h)
 	f.spansOf(h).add(h)
+	f.covers += int(fsop.Flag(h.owner.cover))
 }
 
 func (f *fileLocks) dropHeld(h *heldLock) {
 	h.gone = true
 	f.held.drop(h)
 	f.spansOf(h).drop(h)
+	f.covers -= int(fsop.Flag(h.owner.cover))
 }
+
+// size is what counts towards PerFileMax.
+func (f *fileLocks) size() int { return len(f.held.all) + f.covers*coverRoom }
 
 func (f *fileLocks) spansOf(h *heldLock) *spans {
 	if h.exclusive {

@@ -82,6 +82,9 @@ func (v View) describe(k tree.Key, b []byte) (info fsop.LockInfo, ok bool) {
 		Ino: k.Hi & lockLowMask, First: r.first, Last: r.last, Exclusive: r.exclusive, Waits: k.Lo >= lockWanted,
 		Lapsed: lapsed(v.State, &c), Front: fsop.NoFrontEnd, Via: c.client.Via, Machine: c.machine,
 	}
+	if r.owner.cover {
+		info.Last = fsop.CoverMark
+	}
 	switch {
 	case info.Waits && r.decode(0, b) && len(r.front) >= 4: // see ownFront
 		info.Front = fsop.FrontEnd(binary.BigEndian.Uint32([]byte(r.front)))

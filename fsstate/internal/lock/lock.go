@@ -37,21 +37,26 @@ func (table *Table) Lock(via fsop.FrontEnd, op *fsop.Op, a *fsop.Lock, now fsop.
 	client := l.clientOf(op.Machine, &a.Owner.Client, a.State)
 	l.watch()
 	l.makeRoom(2) // the lock, and the rest of one that it splits
-	owner := ownerFor(l.state, lockOwner{client, a.Owner.SVID, a.Owner.OH, a.Server}, func() *fileLocks { return l.file(n.Ino) })
+	owner := lockOwner{client: client, svid: a.Owner.SVID, oh: a.Owner.OH, server: a.Server}
+	owner = ownerFor(l.state, owner, func() *fileLocks { return l.file(n.Ino) })
 	want := heldLock{owner: owner, oh: a.Owner.OH, exclusive: a.Exclusive, first: first, last: last}
 	if a.Reclaim {
-		if !l.file(n.Ino).holds(&want) {
-			return l.result(fsop.EAGAIN)
-		}
-		l.mark(a.Owner.Client.Name, n.Ino, &want)
-		l.dropAnswered(n.Ino, &want)
-		return l.result(fsop.OK)
+		return l.result(l.reclaim(a, n.Ino, &want))
+	}
+	covered := l.cover(op, a, n.Ino, &want)
+	if covered {
+		l.notePoll(op.Machine, a, &want, false)
+		return &fsop.LockResult{Blocked: true}
 	}
 	blockers := l.blockers(n.Ino, &want)
 	l.notePoll(op.Machine, a, &want, len(blockers) > 0)
-	switch {
-	case len(blockers) == 0:
+	if len(blockers) == 0 {
 		return l.result(l.take(op.Machine, a, n.Ino, &want))
+	}
+	l.pause(pauseKey(n.Ino), coverPause)
+	switch {
+	case l.file(n.Ino).meetsOnlyCovers(op, a, &want):
+		return l.result(fsop.ECOVERED)
 	case !a.Block:
 		return l.result(fsop.EAGAIN)
 	}
@@ -59,6 +64,20 @@ func (table *Table) Lock(via fsop.FrontEnd, op *fsop.Op, a *fsop.Lock, now fsop.
 	r := l.result(s)
 	r.Blocked = s == fsop.EAGAIN
 	return r
+}
+
+// reclaim confirms a lock that its owner still has.
+func (l *locking) reclaim(a *fsop.Lock, ino uint64, want *heldLock) fsop.Status {
+	held := l.file(ino).holds(want)
+	if !held {
+		held = l.reclaimCovered(ino, want)
+	}
+	if !held {
+		return fsop.EAGAIN
+	}
+	l.mark(a.Owner.Client.Name, ino, want)
+	l.dropAnswered(ino, want)
+	return fsop.OK
 }
 
 // blockers returns the owners of conflicting locks, after it has dropped those of expired clients.
@@ -108,7 +127,7 @@ func (f *fileLocks) holds(want *heldLock) bool {
 // take grants a lock that nothing conflicts with.
 func (l *locking) take(machine string, a *fsop.Lock, ino uint64, want *heldLock) fsop.Status {
 	if f := l.file(ino); !f.holdsExactly(want) {
-		if len(f.held.all) >= PerFileMax || !l.room(want.owner.client, 2) { // 2: it may split another in two
+		if f.size() >= PerFileMax || !l.room(want.owner.client, 2) { // 2: it may split another in two
 			return fsop.ENOLCK
 		}
 		want.owner.client = l.enroll(machine, &a.Owner.Client, a.State)
@@ -192,6 +211,7 @@ func (l *locking) addHeld(ino uint64, h *heldLock) {
 	f := l.file(ino) // before the tree changes, or a cache miss would already read the new record
 	added := *h
 	added.id = l.addRecord(ino, h.owner.client, lockHeld, h.append)
+	l.reserve(ino, h, 1)
 	f.addHeld(&added)
 	var c lockClient
 	if f.heard > 0 && l.view().lockClient(h.owner.client, &c) {
@@ -201,6 +221,7 @@ func (l *locking) addHeld(ino uint64, h *heldLock) {
 
 func (l *locking) dropHeld(ino uint64, h *heldLock) {
 	f := l.file(ino)
+	l.reserve(ino, h, -1)
 	l.dropRecord(ino, h.owner.client, lockHeld, h.id)
 	f.dropHeld(h)
 }
@@ -219,7 +240,7 @@ func (table *Table) Unlock(op *fsop.Op, a *fsop.Unlock, now fsop.Time) *fsop.Loc
 	}
 	if l.file(n.Ino).splits(owner, first, last) {
 		l.makeRoom(1)
-		if len(l.file(n.Ino).held.all) >= PerFileMax || !l.room(owner.client, 1) {
+		if l.file(n.Ino).size() >= PerFileMax || !l.room(owner.client, 1) {
 			return l.result(fsop.ENOLCK)
 		}
 	}
@@ -252,7 +273,7 @@ func (l *locking) release(ino uint64, owner lockOwner, first, last uint64) {
 }
 
 // Test answers LockTest. Of several conflicting locks it returns the one that begins first. Those
-// of lapsed clients give way.
+// of lapsed clients give way. A cover is no answer.
 func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 	first, last, s := fsop.Bounds(a.Range)
 	var n inodes.Inode
@@ -261,6 +282,7 @@ func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 	}
 	want := heldLock{owner: v.lockOwner(op, &a.Owner, n.Ino), exclusive: a.Exclusive, first: first, last: last}
 	var least *heldLock
+	free := fsop.OK
 	v.eachHeld(n.Ino, first, last, func(h *heldLock, record []byte) {
 		if least != nil && h.first > least.first || !h.exclusive && !want.exclusive {
 			return
@@ -270,12 +292,17 @@ func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 			return
 		}
 		found.owner = identity(v.State, found.owner)
-		if found.conflicts(&want) && (least == nil || found.before(least)) && !v.hasLapsed(found.owner.client) {
+		first := least == nil || found.before(least)
+		switch {
+		case !first || !found.conflicts(&want) || v.hasLapsed(found.owner.client):
+		case found.owner.cover:
+			free = fsop.ECOVERED
+		default:
 			least = &found
 		}
 	})
 	if least == nil {
-		return &fsop.LockTestResult{}
+		return &fsop.LockTestResult{Head: fsop.Head{Status: free}}
 	}
 	holder := &fsop.LockHolder{Range: rangeOf(least.first, least.last), Exclusive: least.exclusive}
 	holder.Owner, _ = v.named(least)

@@ -21,6 +21,7 @@ import (
 //	15<<60 | 5<<56 | hash            id                       a waiting request, by hash of its front end
 //	15<<60 | 6<<56 | hash            id                       likewise, a granted request whose client has yet to be told
 //	15<<60 | 7<<56                   hash of the request      a client that waits outside the queue (list.go)
+//	15<<60 | 8<<56                   part of an inode number  until when such files get no cover (cover.go)
 //
 // Ids only grow, so the requests on a file are in order of arrival. A client has a record only
 // while it has others.
@@ -33,6 +34,7 @@ const (
 	lockWaits   = layout.LockTag | 5<<56
 	lockGrants  = layout.LockTag | 6<<56
 	lockPolls   = layout.LockTag | 7<<56
+	lockPauses  = layout.LockTag | 8<<56
 
 	lockLowMask = 1<<56 - 1 // of inode and client numbers: a million a second for two thousand years
 
@@ -163,6 +165,7 @@ type lockOwner struct {
 	svid   uint32
 	oh     string
 	server string // Lock.Server
+	cover  bool   // it is the client as a whole, and svid is the number of its cover
 }
 
 // heldLock is a lock on a file. Locks of one owner and mode are merged, so they never overlap or
@@ -192,7 +195,7 @@ const heldLockLen = 8 + 4 + 1 + 8 + 8
 func (h *heldLock) appendFixed(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, h.owner.client)
 	b = binary.BigEndian.AppendUint32(b, h.owner.svid)
-	b = append(b, fsop.Flag(h.exclusive)|fsop.Flag(h.owner.server != "")<<1)
+	b = append(b, fsop.Flag(h.exclusive)|fsop.Flag(h.owner.server != "")<<1|fsop.Flag(h.owner.cover)<<2)
 	b = binary.BigEndian.AppendUint64(b, h.first)
 	return binary.BigEndian.AppendUint64(b, h.last)
 }
@@ -215,7 +218,7 @@ func (h *heldLock) decodeFixed(id uint64, b []byte) bool {
 		return false
 	}
 	*h = heldLock{
-		id: id, owner: lockOwner{client: binary.BigEndian.Uint64(b), svid: binary.BigEndian.Uint32(b[8:])},
+		id: id, owner: lockOwner{client: binary.BigEndian.Uint64(b), svid: binary.BigEndian.Uint32(b[8:]), cover: b[12]&4 != 0},
 		exclusive: b[12]&1 != 0, first: binary.BigEndian.Uint64(b[13:]), last: binary.BigEndian.Uint64(b[21:]),
 	}
 	return true

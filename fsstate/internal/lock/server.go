@@ -69,7 +69,7 @@ const (
 func (f *fileLocks) ownerAmong(o lockOwner, of func(server string) match) lockOwner {
 	found, best := o, another
 	look := func(x lockOwner) {
-		if x.client != o.client || x.svid != o.svid {
+		if x.client != o.client || x.svid != o.svid || x.cover {
 			return
 		}
 		if m := of(x.server); m > best || m == best && m != another && x.server < found.server {

@@ -4,7 +4,7 @@
 // package runs the servers that bfsd ships. Two of three gateways are mounted by NFS 4.2
 // (mount4_test.go, session_test.go), the others by NFS 3. Some users share a few files
 // (registers_test.go), and one lists, copies and removes aged files and takes snapshots
-// (clerk_test.go). One gives up on its calls, and tries again (quitter_test.go). Nobody locks.
+// (clerk_test.go). One gives up on its calls, and tries again (quitter_test.go).
 //
 // A seed draws the export policy (exports_test.go): only the root; only /home, with the users' files
 // in it or further down; or three nested exports.
@@ -59,6 +59,9 @@
 // other hosts follow the file as it grows. All that anybody sees must be a prefix of what was written.
 //
 // Every tenth world is a rush instead: nothing fails, and many programs call at once (rush_test.go).
+//
+// In further worlds the gateways' own machines lock files, and kill their gateways while these grant
+// locks from memory (locker_test.go). No two hold conflicting locks, and no free range is refused.
 //
 // Other tests check how well links are used: a replica fetches a state over a slow line
 // (slowlink_test.go), and gateways write and read much (links_test.go), also in order

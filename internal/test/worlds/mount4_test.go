@@ -181,6 +181,7 @@ type file4 struct {
 	access  uint32
 	put     *nfsv4.NfsArgop4_OP_PUTFH // with its handle
 	state   nfsv4.Stateid4            // a recovery changes it, so read it only in a slot
+	lock    *heldLock                 // the same; nil: none
 }
 
 func (f *file4) opening(how nfsv4.Openflag4, claim nfsv4.OpenClaim4) op {

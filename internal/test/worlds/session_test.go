@@ -180,7 +180,7 @@ func (s *session) create(ctx context.Context) error {
 	return nil
 }
 
-// reclaim opens the open files again. It needs all slots. A server that has never seen the earlier
+// reclaim opens the open files again, with their locks. It needs all slots. A server that has never seen the earlier
 // session refuses reclaims, and gets ordinary opens afterwards.
 func (s *session) reclaim(ctx context.Context, l *slot) error {
 	var lost []*file4
@@ -191,9 +191,15 @@ func (s *session) reclaim(ctx context.Context, l *slot) error {
 		} else if err != nil {
 			return err
 		}
+		if err := f.reclaimLock(ctx, l); err != nil {
+			return err
+		}
 	}
 	err := whileDelayed(ctx, func() error {
 		_, err := s.sequence(ctx, l, &nfsv4.NfsArgop4_OP_RECLAIM_COMPLETE{})
+		if refused(err, nfsv4.NFS4ERR_COMPLETE_ALREADY) { // Linux takes that for success
+			return nil
+		}
 		return err
 	})
 	for _, f := range lost {

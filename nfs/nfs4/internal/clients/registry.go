@@ -22,6 +22,7 @@ import (
 // Config is what a Registry needs of its server. The functions run without the mutex.
 type Config struct {
 	Front       string // as in nfs4.Config
+	Clock       Clock  // may be nil
 	CheckLeases func(ctx context.Context)
 	// Ask runs an operation that may be repeated, with the rights of a call. The result is never nil.
 	Ask func(ctx context.Context, call *rpc.Call, args fsop.Args) (fsop.Result, Status)
@@ -38,6 +39,9 @@ type Registry struct {
 	front front
 	first uint16 // the number before that of the first session: random
 
+	ctx  context.Context // ends with Close
+	stop context.CancelFunc
+
 	mu       sync.Mutex
 	made     int    // sessions
 	takenUp  uint32 // sessions of other processes
@@ -45,6 +49,7 @@ type Registry struct {
 	byLife   map[clientLife]*client
 	sessions map[SessionID]*session
 	opens    opens
+	covers   map[uint64][]*cover // by inode
 	waiters  waiters
 	kept     int // bytes of the replies that all sessions keep
 }
@@ -66,11 +71,16 @@ func New(cfg Config) *Registry {
 		byLife: make(map[clientLife]*client), sessions: make(map[SessionID]*session),
 		opens:   opens{byFile: make(map[uint64][]*openFile), turns: make(map[uint64]chan struct{})},
 		waiters: waiters{all: make(map[waiterKey]*waiter), look: make(chan struct{}, 1)},
+		covers:  make(map[uint64][]*cover),
 	}
+	r.ctx, r.stop = context.WithCancel(context.Background())
 	binary.BigEndian.PutUint32(r.life[:], firstLife+lives.Add(1<<16|1))
 	binary.BigEndian.PutUint16(r.front[:], uint16(crc32.ChecksumIEEE([]byte(cfg.Front))))
 	return r
 }
+
+// Close ends the work in the background. Covers then stay in the table.
+func (r *Registry) Close() { r.stop() }
 
 // unlocked releases the mutex while something blocks.
 func (r *Registry) unlocked(block func()) {
