@@ -73,7 +73,8 @@ bench-peers: build bench-deps ## Install Gluster and Ceph, measure beside them, 
 	rm -rf $(OBS)/peers
 	$(PEERS)/andrew --scale 2
 	$(PEERS)/everyday --workload everyday --scale 10
-	$(BINDIR)report --out $(OBS)/peers.html --peers $(PEER_PAGES) $(OBS)/peers/{andrew,everyday}
+	$(PEERS)/sqlite --workload sqlite --scale 10
+	$(BINDIR)report --out $(OBS)/peers.html --peers $(PEER_PAGES) $(OBS)/peers/{andrew,everyday,sqlite}
 
 # OLD and NEW are commits or programs. OLD is the last release, and an empty NEW is this tree.
 OLD ?= $(shell tail -n 1 internal/test/releases/releases.tsv | cut -f 2)

@@ -30,6 +30,9 @@ func startBfsd(ctx context.Context, b *benchmark, s *server, t trial) (err error
 			"up", "--dir", s.Dir, "--nfs", s.address(s.port), "--status", s.status,
 			"--replicas", strconv.Itoa(b.options.Replicas), "--durability", b.options.Durability,
 		}
+		if s.launcher.network != nil { // a guest stands for the machine on which its gateway runs
+			s.Env = append(s.Env, "BFSD_NETNS=/proc/self/ns/net")
+		}
 		if b.apart != nil {
 			if err := b.apart.startReplicas(ctx, b, s); err != nil {
 				return err

@@ -18,7 +18,7 @@ import (
 
 // options are the flags.
 type options struct {
-	Workload   string        `help:"The workload: andrew, the Andrew benchmark; postmark, a mail server's many small files, after PostMark; sequential, a large file that is written, then read without the client's caches; cp, a copy of such a file within the mount; cold, find, ls -l, grep -r and rm -r on aged files after a restart; everyday, jobs such as tar, git commit, a large file, random pages and locks; writers, copies of plain and sparse files, qemu-img, pieces in random order and direct writes. Default: ${default}." enum:"andrew,postmark,sequential,cp,cold,everyday,writers" default:"andrew"`
+	Workload   string        `help:"The workload: andrew, the Andrew benchmark; postmark, a mail server's many small files, after PostMark; sequential, a large file that is written, then read without the client's caches; cp, a copy of such a file within the mount; cold, find, ls -l, grep -r and rm -r on aged files after a restart; everyday, jobs such as tar, git commit, a large file, random pages and locks; sqlite, inserts and queries, each in a transaction of its own; writers, copies of plain and sparse files, qemu-img, pieces in random order and direct writes. Default: ${default}." enum:"andrew,postmark,sequential,cp,cold,everyday,sqlite,writers" default:"andrew"`
 	Targets    []string      `help:"Servers to measure, in this order, interleaved: ${targets}. Missing ones are skipped. Default: ${default}." default:"bfs,plain,go-nfs" placeholder:"LIST"`
 	Baseline   string        `help:"The target to which the others are compared. Default: plain, or else the last one." placeholder:"TARGET"`
 	Auto       bool          `help:"Replace --targets, --client and --durability by the comparison that is closest to what users get, of those that can run here, and print a short table. This is make andrew."`
@@ -26,7 +26,7 @@ type options struct {
 	Mount      []string      `help:"Further options for the kernel client's mounts of servers, such as lookupcache=positive." placeholder:"OPTIONS"`
 	VMCPUs     int           `name:"vm-cpus" help:"Run the kernel client in a virtual machine with Linux 6.12 or later and N CPUs. With two it sends calls out of order, as real clients do. It needs QEMU and the kernel that make deps unpacks." placeholder:"N"`
 	Runs       int           `help:"Repetitions of each target (${default})." default:"5" placeholder:"N"`
-	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 283 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB. Of cold: 100 files for each phase. Of everyday: 20 files and 10 MiB. Of writers: 8 MiB for each job, or 256 small writes." default:"10" placeholder:"N"`
+	Scale      int           `help:"Size (${default}). Of andrew: copies of the source tree, some 70 files and 283 KB each; Andrew100 and Andrew500 of the paper are scales 100 and 500. Of postmark: 50 files and 100 transactions. Of sequential and cp: 16 MiB. Of cold: 100 files for each phase. Of everyday: 20 files and 10 MiB. Of sqlite: 4 inserts and 10 queries. Of writers: 8 MiB for each job, or 256 small writes." default:"10" placeholder:"N"`
 	Warm       int           `help:"Run the workload that many times before the measurement (${default}), and remove its files. A new process pays for its memory when it first uses it, in a virtual machine a multiple of a real one's price." default:"0" placeholder:"N"`
 	Durability string        `help:"Durability of bfs's acknowledged writes: memory (in the memory of a quorum), os (written, survives kill -9 of all), disk (synced, survives a power cut of all). Other targets have a fixed durability." enum:"memory,os,disk" default:"memory"`
 	Replicas   int           `help:"Replicas of bfs, 3f+1 (${default})." default:"4" placeholder:"N"`
@@ -39,7 +39,7 @@ type options struct {
 	Latency    time.Duration `help:"Time that a packet takes longer from one host of --network to another, such as 100us: links on one machine are faster than real cards and switches." placeholder:"TIME"`
 	Network    string        `help:"Put each replica, and the servers without replicas, on a host of its own behind a link of this rate, such as 1gbit; the gateway shares the client's host. It needs root and tc. Default: all on one machine." placeholder:"RATE"`
 	Flush      time.Duration `help:"Give each server a modelled disk of its own: its files are in memory, and each sync takes this time, such as 1ms. It needs --durability disk. Default: all share the real disk." placeholder:"TIME"`
-	Phases     []string      `help:"Phases to measure; required earlier ones run unmeasured. Of andrew: MakeDir, Copy, ScanDir, ReadAll, Make. Of postmark: Create, Transactions, Delete. Of sequential: Write, Read. Of cold: Find, Ls, Grep, Rm. Of everyday: Untar, ListTree, ReadTree, CopyTree, GitCommit, RemoveTree, WriteLarge, RandomReads, ReadLarge, CopyLarge, WarmReads, RandomWrites, Appends, Locks. Of writers: PlainCopy, SparseCopy, Convert, Pieces, DirectLarge, Direct1, Direct4, Direct32. Default: all." placeholder:"LIST"`
+	Phases     []string      `help:"Phases to measure; required earlier ones run unmeasured. Of andrew: MakeDir, Copy, ScanDir, ReadAll, Make. Of postmark: Create, Transactions, Delete. Of sequential: Write, Read. Of cold: Find, Ls, Grep, Rm. Of everyday: Untar, ListTree, ReadTree, CopyTree, GitCommit, RemoveTree, WriteLarge, RandomReads, ReadLarge, CopyLarge, WarmReads, RandomWrites, Appends, Locks. Of sqlite: Inserts, Queries. Of writers: PlainCopy, SparseCopy, Convert, Pieces, DirectLarge, Direct1, Direct4, Direct32. Default: all." placeholder:"LIST"`
 	Compiler   string        `help:"The compiler for Make: auto is the first found of tcc, gcc, cc, go. gcc forks twice per file, which is slow in user-mode Linux." enum:"auto,tcc,gcc,cc,go" default:"auto"`
 	Seed       uint64        `help:"Seed of the source tree." default:"1"`
 	Out        string        `help:"Where to write observations.jsonl (one line per run) and summary.json. Old ones there are replaced. Default: ${default}." default:"observations/andrew" placeholder:"DIR"`
@@ -83,7 +83,7 @@ func (o *options) check() ([]workload.Phase, error) {
 		return nil, errors.New("--targets names no target")
 	case o.Baseline != "" && !slices.Contains(o.Targets, o.Baseline):
 		return nil, fmt.Errorf("--baseline %s is not among the targets: %s", o.Baseline, strings.Join(o.Targets, ", "))
-	case slices.Contains([]string{workload.LargeCopy, workload.Cold, workload.Everyday, workload.Writers}, o.Workload) && o.Client != clientKernel:
+	case slices.Contains([]string{workload.LargeCopy, workload.Cold, workload.Everyday, workload.SQLite, workload.Writers}, o.Workload) && o.Client != clientKernel:
 		return nil, fmt.Errorf("the workload %s needs --client kernel", o.Workload)
 	case o.Workload == workload.Cold && o.Warm > 0:
 		return nil, errors.New("the workload cold cannot run with --warm")

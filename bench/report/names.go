@@ -29,6 +29,7 @@ var workloadNames = map[string]string{
 	"cp":         "Copy of a large file",
 	"cold":       "Aged files after a restart",
 	"everyday":   "Everyday jobs",
+	"sqlite":     "SQLite",
 }
 
 var versionSuffix = regexp.MustCompile(`@(4\.\d)`)

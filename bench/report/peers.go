@@ -12,7 +12,7 @@ import (
 //go:embed peers.tmpl
 var peerTables string
 
-// jobTitles describe the phases of the workload everyday, each with a place for its size.
+// jobTitles describe the phases of the workloads everyday and sqlite, each with a place for its size.
 var jobTitles = map[workload.Phase]string{
 	workload.PhaseUntar:        "`tar x`, %s files",
 	workload.PhaseListTree:     "`ls -lR`, %s files",
@@ -28,6 +28,8 @@ var jobTitles = map[workload.Phase]string{
 	workload.PhaseRandomWrites: "writing %s pages at random",
 	workload.PhaseAppends:      "%s synced appends",
 	workload.PhaseLocks:        "%s locks",
+	workload.PhaseInserts:      "%s SQLite inserts",
+	workload.PhaseQueries:      "%s SQLite queries",
 }
 
 // job is a row of the comparison with other replicated servers. It has a figure for each server.
@@ -36,13 +38,9 @@ type job struct {
 	Elapsed, Processor []measure.Statistic // in seconds
 }
 
-// Jobs returns the Andrew benchmark and each job of the series everyday, for these targets.
+// Jobs returns the Andrew benchmark and each job of the series everyday and sqlite, for these targets.
 func (all results) Jobs(targets ...string) ([]job, error) {
 	andrew, err := all.Series(workload.Andrew)
-	if err != nil {
-		return nil, err
-	}
-	everyday, err := all.Series(workload.Everyday)
 	if err != nil {
 		return nil, err
 	}
@@ -52,13 +50,19 @@ func (all results) Jobs(targets ...string) ([]job, error) {
 	}
 	first.Title = fmt.Sprintf("Andrew benchmark, %d files", andrew.Files)
 	jobs := []job{first}
-	for _, p := range (workload.Spec{Name: workload.Everyday}).Kind().Names() {
-		j, err := all.job(workload.Everyday, p, targets)
+	for _, name := range []string{workload.Everyday, workload.SQLite} {
+		series, err := all.Series(name)
 		if err != nil {
 			return nil, err
 		}
-		j.Title = fmt.Sprintf(jobTitles[p], everyday.JobSize(p))
-		jobs = append(jobs, j)
+		for _, p := range (workload.Spec{Name: name}).Kind().Names() {
+			j, err := all.job(name, p, targets)
+			if err != nil {
+				return nil, err
+			}
+			j.Title = fmt.Sprintf(jobTitles[p], series.JobSize(p))
+			jobs = append(jobs, j)
+		}
 	}
 	return jobs, nil
 }

@@ -34,7 +34,7 @@ func TestTheComparisonShowsLostJobsToo(t *testing.T) {
 	for _, page := range []string{"../../README.md", "../../docs/comparison.md"} {
 		pages = append(pages, kit.Write(t, filepath.Join(t.TempDir(), "page.md"), kit.Read(t, page), 0o644))
 	}
-	all := results{peerSeries(workload.Andrew), peerSeries(workload.Everyday)}
+	all := results{peerSeries(workload.Andrew), peerSeries(workload.Everyday), peerSeries(workload.SQLite)}
 	kit.Must(t, fillManual(all, ofPeers, pages))
 	text := kit.Read(t, pages[0]) + kit.Read(t, pages[1])
 	for _, want := range []string{
@@ -42,6 +42,7 @@ func TestTheComparisonShowsLostJobsToo(t *testing.T) {
 		"| 200 locks | 2.00 (2.00–2.00) | 1.00 (1.00–1.00) | 4.00 (4.00–4.00) | ×2.00, **slower** | ×0.50, faster |",
 		"| reading 200 pages at random, cold | 2.00 (2.00–2.00) | 1.00 (1.00–1.00) | 4.00 (4.00–4.00) |",
 		"| reading 200 pages at random, warm | 2.00 | 1.00 | 4.00 |",
+		"| 200 SQLite queries | 2.00 | 1.00 | 4.00 |",
 		"| per new directory | 0.0 | 0.0 | 0.0 |",
 		"release of gluster@4.2", "release of ceph@4.2",
 	} {

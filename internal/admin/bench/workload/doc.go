@@ -5,5 +5,5 @@
 // may use another client or process.
 //
 // Start with workload.go, which lists the workloads (andrew.go, postmark.go, sequential.go,
-// largecopy.go, cold.go, everyday.go, writers.go), then Run in phases.go.
+// largecopy.go, cold.go, everyday.go, sqlite.go, writers.go), then Run in phases.go.
 package workload

@@ -11,7 +11,7 @@ import (
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
 type Phase = string
 
-// The phases of Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday and Writers.
+// The phases of Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, SQLite and Writers.
 const (
 	PhaseMakeDir Phase = "MakeDir"
 	PhaseCopy    Phase = "Copy"
@@ -48,6 +48,9 @@ const (
 	PhaseAppends      Phase = "Appends"
 	PhaseLocks        Phase = "Locks"
 
+	PhaseInserts Phase = "Inserts"
+	PhaseQueries Phase = "Queries"
+
 	PhasePlainCopy   Phase = "PlainCopy"
 	PhaseSparseCopy  Phase = "SparseCopy"
 	PhaseConvert     Phase = "Convert"
@@ -66,6 +69,7 @@ const (
 	LargeCopy  = "cp"
 	Cold       = "cold"
 	Everyday   = "everyday"
+	SQLite     = "sqlite"
 	Writers    = "writers"
 )
 
@@ -126,6 +130,10 @@ var Kinds = []Kind{
 		{name: PhaseAppends, unit: "appends/s"},
 		{name: PhaseLocks, unit: "locks/s"},
 	}, PhaseWriteLarge},
+	{SQLite, []phaseKind{
+		{name: PhaseInserts, unit: "inserts/s"},
+		{name: PhaseQueries, after: []Phase{PhaseInserts}, unit: "queries/s"},
+	}, PhaseInserts},
 	{Writers, []phaseKind{
 		{name: PhasePlainCopy, unit: "MiB/s"},
 		{name: PhaseSparseCopy, unit: "MiB/s"},
@@ -142,7 +150,8 @@ var Kinds = []Kind{
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s, %s and %s", name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, Writers)
+		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s, %s, %s and %s",
+			name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, SQLite, Writers)
 	}
 	return Kinds[i], nil
 }
@@ -273,6 +282,8 @@ func (w Spec) script() script {
 		return newCold(w)
 	case Everyday:
 		return newEveryday(w)
+	case SQLite:
+		return database{w}
 	case Writers:
 		return newWriters(w)
 	default:

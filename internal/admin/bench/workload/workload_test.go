@@ -136,7 +136,7 @@ func TestWorkloadsMeasure(t *testing.T) {
 			if !slices.Equal(marks, want) {
 				t.Errorf("told of %v, want %v", marks, want)
 			}
-			timesCalls := !slices.Contains([]string{LargeCopy, Cold, Writers}, kind.name)
+			timesCalls := !slices.Contains([]string{LargeCopy, Cold, SQLite, Writers}, kind.name)
 			if timesCalls && (m.LongestPause <= 0 || m.LongestPause > m.Total || m.Operations == 0) {
 				t.Errorf("longest pause %v (%s) of %d operations in %v s", m.LongestPause, m.LongestPauseOp, m.Operations, m.Total)
 			}
