@@ -102,7 +102,7 @@ func TestACoverIsNoRefusal(t *testing.T) {
 	f.wants(fsop.ECOVERED, "a test", &fsop.LockTest{Object: f.file, Owner: tries.Owner, Range: tries.Range})
 	f.wants(fsop.ECOVERED, "a try", tries)
 	f.wants(fsop.EAGAIN, "a lock that polls", polls)
-	f.wants(fsop.EAGAIN, "a lock that queues", queues)
+	f.wants(fsop.ECOVERED, "a lock that would queue", queues)
 	if locks := f.by(fsop.LocalFrontEnd, nil, &fsop.ListLocks{}).(*fsop.ListLocksResult).Locks; len(locks) == 0 || !locks[0].IsCover() {
 		t.Errorf("the list has %+v", locks)
 	}
@@ -110,7 +110,6 @@ func TestACoverIsNoRefusal(t *testing.T) {
 	f.wants(fsop.ENOTHELD, "Uncover again", f.end())
 	f.wants(fsop.OK, "a free byte", tries)
 	f.wants(fsop.EAGAIN, "the byte under the cover", f.byteOf(stranger, 0, false))
-	f.wants(fsop.EAGAIN, "the byte of the queue", f.byteOf(stranger, 6, false))
 }
 
 func TestCoversPauseWhereOthersWantTheFile(t *testing.T) {

@@ -189,7 +189,8 @@ type LockResult struct {
 	Wake    bool // waiting requests were granted
 }
 
-// LockTestResult answers LockTest. With EAGAIN, Holder is a conflicting lock.
+// LockTestResult answers LockTest. With EAGAIN, Holder is a conflicting lock. With ECOVERED it is
+// set if one cover is that of the owner's own client, and has only its number as the SVID.
 type LockTestResult struct {
 	Head
 	Holder *LockHolder

@@ -19,7 +19,7 @@ const olderClientsLook = 500 * time.Millisecond
 // a link. Such a gateway would make an error of fsop.ECOVERED.
 func pauseCoversForOlderClients(ctx context.Context, level func() uint32, peers func() []transport.PeerStats, front fsclient.Invoker) {
 	older := func(p transport.PeerStats) bool {
-		return p.Connected && p.Peer.Role == wire.RoleClient && p.Outdated()
+		return p.Connected && p.Peer.Role == wire.RoleClient && p.Release != "" && transport.Earlier(p.Release, "0.12")
 	}
 	for wait := olderClientsLook; ctxtime.Sleep(ctx, wait); {
 		wait = olderClientsLook

@@ -2,6 +2,7 @@ package lock
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
 
 	"bfsd/fsstate/fsop"
@@ -16,16 +17,35 @@ const (
 	// coverRoom is how many records a cover reserves beside its own, so that its end drops no lock.
 	// Each lock under it may split another.
 	coverRoom = 2 * fsop.CoveredMax
-	// coverPause is for how long a file gets no cover after somebody has met another's lock there.
+	// coverPause is for how long a file gets no cover after somebody has met another's lock there. If
+	// that was a cover, its gateway gets none on any file: the two may go through many files together.
 	coverPause = 10 * fsop.Second
-	// pauseSlots is the number of records of such pauses. Files share them, so they need no cleaning.
-	// One more is for all files.
+	// pauseSlots is the number of records of such pauses, for files and for gateways. They are shared,
+	// so they need no cleaning. One more is for all files.
 	pauseSlots = 1024
 )
 
-var allPaused = tree.Key{Hi: lockPauses, Lo: pauseSlots}
+var allPaused = tree.Key{Hi: lockPauses, Lo: 2 * pauseSlots}
 
 func pauseKey(ino uint64) tree.Key { return tree.Key{Hi: lockPauses, Lo: ino % pauseSlots} }
+
+func gatewayPauseKey(via string) tree.Key {
+	return tree.Key{Hi: lockPauses, Lo: pauseSlots + uint64(crc32.ChecksumIEEE([]byte(via))%pauseSlots)}
+}
+
+// contended pauses covers because a client, which may be 0, has met others' locks on a file.
+func (l *locking) contended(ino, client uint64) {
+	l.pause(pauseKey(ino), coverPause)
+	if ino > lockLowMask || l.file(ino).covers == 0 {
+		return
+	}
+	for _, h := range l.file(ino).held.all {
+		var c lockClient
+		if h.owner.cover && h.owner.client != client && l.view().lockClient(h.owner.client, &c) {
+			l.pause(gatewayPauseKey(c.client.Via), coverPause)
+		}
+	}
+}
 
 // pausedFor returns how much is left of a pause.
 func (l *locking) pausedFor(key tree.Key) fsop.Time {
@@ -49,7 +69,7 @@ func (table *Table) PauseCovers(a *fsop.PauseCovers, now fsop.Time) *fsop.LockRe
 	if a.Ino == 0 {
 		l.pause(allPaused, fsop.CoverPauseAll)
 	} else {
-		l.pause(pauseKey(a.Ino), coverPause)
+		l.contended(a.Ino, 0)
 	}
 	return l.result(fsop.OK)
 }
@@ -71,8 +91,6 @@ func (h *heldLock) includes(o *heldLock) bool {
 	return h.owner.cover && !o.owner.cover && h.owner.client == o.owner.client && (h.exclusive || !o.exclusive)
 }
 
-func wantsCover(op *fsop.Op) bool { return op.Arrival != nil && op.Arrival.WantsCover }
-
 // isOwnMachine reports whether a client with a lease is on the calling gateway's machine. Others
 // could keep a dead gateway's cover for a day (lease.go), or call through another front end.
 func (l *locking) isOwnMachine(c *fsop.LockClient) bool {
@@ -82,7 +100,10 @@ func (l *locking) isOwnMachine(c *fsop.LockClient) bool {
 // cover takes a cover in place of a wanted lock, if that takes nothing from anybody. It replaces one
 // with the same number.
 func (l *locking) cover(op *fsop.Op, a *fsop.Lock, ino uint64, want *heldLock) bool {
-	if !wantsCover(op) || !l.isOwnMachine(&a.Owner.Client) || l.pausedFor(pauseKey(ino))+l.pausedFor(allPaused) > 0 {
+	if op.Arrival == nil || !op.Arrival.WantsCover || !l.isOwnMachine(&a.Owner.Client) {
+		return false
+	}
+	if l.pausedFor(pauseKey(ino))+l.pausedFor(gatewayPauseKey(a.Owner.Client.Via))+l.pausedFor(allPaused) > 0 {
 		return false
 	}
 	f, client := l.file(ino), want.owner.client
@@ -101,11 +122,11 @@ func (l *locking) cover(op *fsop.Op, a *fsop.Lock, ino uint64, want *heldLock) b
 }
 
 // meetsOnlyCovers reports whether a lock that others' conflict with must be asked for again. Whoever
-// waits anyway waits for covers as for locks, unless one may be their own.
+// polls anyway does so for covers too, unless one may be their own.
 func (f *fileLocks) meetsOnlyCovers(op *fsop.Op, a *fsop.Lock, want *heldLock) bool {
-	waits := a.Block || (a.Front == fsop.LockPolls && !wantsCover(op))
+	polls := a.Front == fsop.LockPolls && (op.Arrival == nil || op.Arrival.Cover == 0)
 	refuses := func(h *heldLock) bool { return !h.owner.cover && h.conflicts(want) }
-	return f.covers > 0 && !waits && !slices.ContainsFunc(f.held.all, refuses)
+	return f.covers > 0 && !polls && !slices.ContainsFunc(f.held.all, refuses)
 }
 
 // takeCovered grants a lock that a cover includes, in the room that this has reserved.
@@ -161,6 +182,17 @@ func (table *Table) Uncover(via fsop.FrontEnd, a *fsop.Uncover, now fsop.Time) *
 func (l *locking) endCover(ino uint64, cover *heldLock) {
 	l.dropHeld(ino, cover)
 	l.grantAll(ino)
+}
+
+// expireCover ends an expired client's cover on a file, and reports whether it had one. Nobody may have
+// asked for a lock that it really holds, so it keeps those on other files.
+func (l *locking) expireCover(ino, client uint64) bool {
+	held := l.file(ino).held.all
+	i := slices.IndexFunc(held, func(h *heldLock) bool { return h.owner.cover && h.owner.client == client })
+	if i >= 0 {
+		l.endCover(ino, held[i])
+	}
+	return i >= 0
 }
 
 // reserved returns how many records a lock counts for beside its own.

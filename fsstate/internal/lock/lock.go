@@ -53,7 +53,7 @@ func (table *Table) Lock(via fsop.FrontEnd, op *fsop.Op, a *fsop.Lock, now fsop.
 	if len(blockers) == 0 {
 		return l.result(l.take(op.Machine, a, n.Ino, &want))
 	}
-	l.pause(pauseKey(n.Ino), coverPause)
+	l.contended(n.Ino, client)
 	switch {
 	case l.file(n.Ino).meetsOnlyCovers(op, a, &want):
 		return l.result(fsop.ECOVERED)
@@ -282,7 +282,7 @@ func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 	}
 	want := heldLock{owner: v.lockOwner(op, &a.Owner, n.Ino), exclusive: a.Exclusive, first: first, last: last}
 	var least *heldLock
-	free := fsop.OK
+	free := new(fsop.LockTestResult)
 	v.eachHeld(n.Ino, first, last, func(h *heldLock, record []byte) {
 		if least != nil && h.first > least.first || !h.exclusive && !want.exclusive {
 			return
@@ -296,13 +296,16 @@ func (v View) Test(op *fsop.Op, a *fsop.LockTest) *fsop.LockTestResult {
 		switch {
 		case !first || !found.conflicts(&want) || v.hasLapsed(found.owner.client):
 		case found.owner.cover:
-			free = fsop.ECOVERED
+			free.Status = fsop.ECOVERED
+			if found.owner.client == want.owner.client {
+				free.Holder = &fsop.LockHolder{Owner: fsop.LockOwner{SVID: found.owner.svid}}
+			}
 		default:
 			least = &found
 		}
 	})
 	if least == nil {
-		return &fsop.LockTestResult{Head: fsop.Head{Status: free}}
+		return free
 	}
 	holder := &fsop.LockHolder{Range: rangeOf(least.first, least.last), Exclusive: least.exclusive}
 	holder.Owner, _ = v.named(least)

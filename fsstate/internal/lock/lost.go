@@ -17,8 +17,12 @@ import (
 // the file is removed, and when a full table evicts it.
 
 // expire takes away all that an expired client has, because others want one of its files. Earlier
-// losses stay.
+// losses stay. If it covers that file, it first loses only the cover.
 func (l *locking) expire(number, contested uint64) {
+	covered := l.expireCover(contested, number)
+	if covered {
+		return
+	}
 	var c lockClient
 	_, indexed := l.tree.Get(IndexKey(number, contested)) // if not, the state is corrupt, and callers would loop for ever
 	if l.state.FeatureLevel < fsop.LevelLostLocks || !indexed || !l.view().lockClient(number, &c) || leases(l.state, c.client.Name) {

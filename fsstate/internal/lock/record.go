@@ -21,7 +21,7 @@ import (
 //	15<<60 | 5<<56 | hash            id                       a waiting request, by hash of its front end
 //	15<<60 | 6<<56 | hash            id                       likewise, a granted request whose client has yet to be told
 //	15<<60 | 7<<56                   hash of the request      a client that waits outside the queue (list.go)
-//	15<<60 | 8<<56                   part of an inode number  until when such files get no cover (cover.go)
+//	15<<60 | 8<<56                   a slot                   until when some files or gateways get no cover (cover.go)
 //
 // Ids only grow, so the requests on a file are in order of arrival. A client has a record only
 // while it has others.

@@ -24,7 +24,7 @@ func TestLocksFromMemoryAreExact(t *testing.T) {
 		m.mount()
 		m.run("cat >/mnt/covers.py <<'END'\n" + coversScript + "END")
 	}
-	program := "python3 /mnt/covers.py " + first.Address()
+	program := "timeout -s ABRT 150 python3 -X faulthandler /mnt/covers.py " + first.Address()
 	first.run(fmt.Sprintf("mkfifo /mnt/ended; cd /mnt/own; (%s $(cat /mnt/gateway.pid) %s || echo failed; echo >/mnt/ended) >/mnt/out 2>&1 &", program, first.gateway))
 	complaints := second.run("cd /mnt/own; " + program + " 2>&1 || echo failed")
 	complaints += first.run("read -r _ </mnt/ended; cat /mnt/out; dmesg | grep -i 'lost.*lock' || true")

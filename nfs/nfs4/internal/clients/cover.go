@@ -81,8 +81,8 @@ func (c *Call) serves(k *cover, owner uint32) bool {
 func (c *Call) isFresh(k *cover) bool {
 	clock := c.reg.cfg.Clock
 	if clock != nil && !clock.Complete() {
-		held, lapsed, result := c.holdings(k.client)
-		return result == OK && len(lapsed) == 0 && held.cover(k.file.Ino, k.number)
+		res, result := invoke[*fsop.LockTestResult](c, &fsop.LockTest{Object: k.file, Owner: k.owner, Exclusive: true})
+		return result == ErrCovered && res.Holder != nil && res.Holder.Owner.SVID == uint32(k.number)
 	}
 	if clock != nil {
 		return clock.Now()-k.askedAt < int64(coverAgeMax)
@@ -191,6 +191,25 @@ func (c *Call) endCovers(of func(*cover) bool) bool {
 		}
 	}
 	return true
+}
+
+// forgetDeadCovers drops the covers that an earlier process has left for a client that unmounts
+// without a recovery. If that fails, they end with its lease.
+func (c *Call) forgetDeadCovers(id ClientID) {
+	cl := c.reg.byLife[id.life()]
+	unrecovered := cl == nil || (cl.id == id && cl.reclaims == reclaimsAgain && c.mayUse(cl) && !c.reg.hasState(cl))
+	if c.via == "" || c.call.Confined || !unrecovered {
+		return
+	}
+	name := fsop.LockClient{Name: lockClient(id.life()), Via: c.via}
+	res, _ := invoke[*fsop.LockHeldResult](c, &fsop.LockHeld{Client: name})
+	dead := slices.DeleteFunc(slices.Clone(res.Holdings), func(h fsop.Holding) bool {
+		attempt, _, _ := parseMark(h.OH)
+		return !h.IsCover() || attempt != uint8(id) || len(c.reg.covers[h.Ino]) > 0
+	})
+	for some := range slices.Chunk(dead, fsop.LockForgetMax) {
+		invoke[*fsop.LockResult](c, &fsop.LockForget{Client: name, Holdings: some})
+	}
 }
 
 // EndCovers ends all covers, unless ctx ends first. No call may be in progress.
