@@ -22,7 +22,7 @@ type readAhead struct {
 	fetched    int64 // the end of the last piece that was fetched for them
 }
 
-// snapshotPiece is a part of a file in a snapshot. The cache does not keep those, and they never change.
+// snapshotPiece is a part of a file in a snapshot. The cache does not keep those for every user, and they never change.
 type snapshotPiece struct {
 	offset int64
 	data   []byte
