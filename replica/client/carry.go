@@ -1,6 +1,7 @@
 package client
 
 import (
+	"math/bits"
 	"slices"
 	"time"
 
@@ -73,8 +74,26 @@ func (a *call) carry(r *wire.Request) bool {
 	a.only, a.carried, a.usual = wire.ReplicaID(id), true, c.bulk.usual()
 	c.counters.count(&c.counters.Carried)
 	a.sendTo(a.only, m.InPlace())
-	a.sendEach(m.Frame, replicas(^through).include)
+	a.sendBeside(r, replicas(^through&(1<<len(c.replicas)-1)))
 	return true
+}
+
+// sendBeside gives a carried request to the replicas on this machine. They have it long before the
+// primary, and a CARRY for nobody tells them not to count that wait. At most f are told so, or too
+// few backups would be left to replace a late primary.
+func (a *call) sendBeside(r *wire.Request, local replicas) {
+	c, count := a.client, bits.OnesCount64(uint64(local))
+	if count == 0 || count > c.f || local.include(c.views.primary()) {
+		a.sendEach(r.Frame(), local.include)
+		return
+	}
+	frame, in := wire.NewCarry(0, r).Copy()
+	defer in.Release()
+	for id := range wire.ReplicaID(len(c.replicas)) {
+		if local.include(id) {
+			a.lendTo(id, frame, in)
+		}
+	}
 }
 
 // endCarrying ends the carrier's part in the call. After a timeout the client turns to all replicas.

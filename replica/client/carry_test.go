@@ -21,6 +21,7 @@ type uplink struct {
 	trips   []time.Duration         // to each replica; nil: the client has no way to ask
 	large   int
 	carries int
+	beside  int // CARRYs for nobody
 }
 
 func (u *uplink) connect() *Client {
@@ -35,7 +36,11 @@ func (u *uplink) connect() *Client {
 			if len(frame) > 500 {
 				u.large++
 			}
-			if wire.Kind(frame[0]) == wire.KindCarry {
+			m, _ := wire.Decode(frame)
+			switch carry, ok := m.(*wire.Carry); {
+			case ok && carry.To == 0:
+				u.beside++
+			case ok:
 				u.carries++
 			}
 			u.mu.Unlock()
@@ -142,13 +147,24 @@ func TestAReplicaOnTheClientsMachineGetsRequestsDirectly(t *testing.T) {
 			mustInvoke(t, c, largeOp, false)
 		}
 		time.Sleep(time.Second) // what is on its way arrives
-		if u.large != 12 || u.carries != 6 || slices.Contains(u.g.carried, 1) {
-			t.Errorf("6 requests left in %d frames, %d of them CARRY, to %v", u.large, u.carries, u.g.carried)
+		if u.large != 12 || u.carries != 6 || u.beside != 6 || slices.Contains(u.g.carried, 1) {
+			t.Errorf("6 requests left in %d frames, %d of them for nobody else, and %d to the carriers %v", u.large, u.beside, u.carries, u.g.carried)
 		}
 		for id := range wire.ReplicaID(4) {
 			if n := u.g.arrivals(id); n != 6 {
 				t.Errorf("replica %d got %d of 6 requests", id, n)
 			}
+		}
+	})
+}
+
+// With the carrier, no backup would be left to count how late the primary is.
+func TestTwoBackupsOnTheClientsMachineAreNotExcused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		u := &uplink{g: newGroup(t, 4), local: map[wire.ReplicaID]bool{1: true, 2: true}}
+		mustInvoke(t, u.connect(), largeOp, false)
+		if u.large != 3 || u.carries != 1 || u.beside != 0 {
+			t.Errorf("%d frames have left, %d for a carrier and %d for nobody else", u.large, u.carries, u.beside)
 		}
 	})
 }

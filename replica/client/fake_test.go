@@ -184,7 +184,9 @@ func (g *group) retry(at wire.ReplicaID, m *wire.Retry) {
 func (g *group) passOn(at wire.ReplicaID, m *wire.Carry) *wire.Request {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.carried = append(g.carried, at)
+	if m.To != 0 {
+		g.carried = append(g.carried, at)
+	}
 	for i := range wire.ReplicaID(g.n) {
 		if m.For(i) && !g.keeps[at] && !g.mute[at] {
 			time.AfterFunc(g.delay(), func() { g.arrive(i, m.Frame) })

@@ -3,6 +3,7 @@ package client
 import (
 	"time"
 
+	"bfsd/internal/base/buffer"
 	"bfsd/replica/wire"
 )
 
@@ -33,15 +34,25 @@ type departing struct {
 
 // sendTo sends a frame to a replica, and notes the place of a large one in the queue.
 func (a *call) sendTo(id wire.ReplicaID, frame []byte) {
+	var in *buffer.Buffer
+	if a.large != nil {
+		in = a.large.Buffer() // the frame may lie there
+	}
+	a.lendTo(id, frame, in)
+}
+
+// lendTo is sendTo for a frame that may lie in a buffer.
+func (a *call) lendTo(id wire.ReplicaID, frame []byte, in *buffer.Buffer) {
 	c := a.client
 	p := c.replicas[id]
 	if len(frame) <= c.cfg.LargeRequest {
 		c.cfg.Send(p, frame)
 		return
 	}
-	if a.large != nil && a.large.Buffer() != nil { // the frame may lie there
-		c.cfg.Lend(p, frame, a.large.Buffer())
+	if in != nil && c.cfg.Lend != nil {
+		c.cfg.Lend(p, frame, in)
 	} else {
+		in.Hold() // Send keeps the frame
 		c.cfg.Send(p, frame)
 	}
 	if a.frames == nil {

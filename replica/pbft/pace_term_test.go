@@ -50,6 +50,10 @@ func (w *bulkWriter) write() {
 	w.await(r)
 }
 
+func (w *bulkWriter) handTo(to wire.ReplicaID, m *wire.Carry) {
+	w.post(envelope{from: authtest.Client(w.client), to: authtest.Replica(to), frame: wire.Encode(m), msg: m})
+}
+
 // firstView repeats a step until the first view ends, for a time at most. It returns how long that
 // has taken.
 func (w *bulkWriter) firstView(most int64, step func()) int64 {
@@ -93,6 +97,22 @@ func TestAPrimaryThatDelaysLargeRequestsHasOneTerm(t *testing.T) {
 				t.Errorf("the replicas have left views for the reasons %v", reasons)
 			}
 		})
+	}
+}
+
+// The client is on the machine of backup 1, and uses only backup 2 as a carrier. So at first only
+// backup 3 counts.
+func TestAClientBesideABackupKeepsNoLatePrimary(t *testing.T) {
+	w := newBulkWriter(t)
+	w.firstPrimaryIsLate(150 * millisecond)
+	took := w.firstView(3*term, func() {
+		r := w.make(0, "")
+		w.handTo(1, wire.NewCarry(0, r))
+		w.handTo(2, wire.NewCarry(0b1001, r))
+		w.await(r)
+	})
+	if took > term*5/2 {
+		t.Errorf("the primary has stayed for %d ms", took/millisecond)
 	}
 }
 
@@ -142,10 +162,16 @@ func TestHonestWaitsEndNoTerm(t *testing.T) {
 		},
 		"slow carriers": func(w *bulkWriter) {
 			r, carrier := w.make(0, ""), wire.ReplicaID(1+w.number%3)
-			m := wire.NewCarry(0, r)
-			w.post(envelope{from: authtest.Client(alice), to: authtest.Replica(carrier), frame: wire.Encode(m), msg: m})
+			w.handTo(carrier, wire.NewCarry(1<<carrier, r)) // the test passes it on
 			w.runFor(300 * millisecond)
 			w.request(r, slices.Delete(w.all(), int(carrier), int(carrier)+1)...)
+			w.await(r)
+		},
+		"clients beside backups": func(w *bulkWriter) {
+			r, beside := w.make(0, ""), wire.ReplicaID(1+w.number%2)
+			w.handTo(beside, wire.NewCarry(0, r))
+			w.runFor(300 * millisecond)
+			w.handTo(3, wire.NewCarry(0b0111&^(1<<beside), r))
 			w.await(r)
 		},
 		"overtaken predecessors": func(w *bulkWriter) {

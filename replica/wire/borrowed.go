@@ -108,6 +108,12 @@ func (c *Carry) InPlace() []byte {
 	return frame
 }
 
+// Copy is Encode into a buffer, which the caller must release.
+func (c *Carry) Copy() (frame []byte, in *buffer.Buffer) {
+	room, in := buffer.Make(carryHeadMax + len(c.Frame))
+	return c.append(append(room[:0], byte(KindCarry))), in
+}
+
 // Frame is Encode into a buffer, which the caller must release.
 func (d *Data) Frame() (frame []byte, in *buffer.Buffer) {
 	room, in := buffer.Make(d.size())
