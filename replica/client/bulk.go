@@ -122,6 +122,23 @@ func (b *bulk) reroute() {
 	}
 }
 
+// slowDown notes that the uplink needs some time for so many bytes. If it was faster before, the
+// next request waits for an empty path, and measures it again.
+func (b *bulk) slowDown(size int, took time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.probeSize > 0 && scaled(took, b.probeSize, size) > b.shortest {
+		b.probeSize, b.shortest, b.best, b.measured = size, took, float64(size)/took.Seconds(), time.Time{}
+	}
+}
+
+// inFlight returns the bytes in flight.
+func (b *bulk) inFlight() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes
+}
+
 // takes records which way a request takes.
 func (b *bulk) takes(carrier bool) {
 	b.mu.Lock()

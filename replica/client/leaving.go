@@ -10,7 +10,7 @@ import (
 // A large request may take long to leave this host: over an uplink of 10 Mbit/s, a megabyte takes almost a second.
 // Sending it again meanwhile would only make the queue longer, and the next request later. So the retransmission timer of
 // a large request runs again while its frames are leaving, and once more after that, for the answers. A link on which
-// nothing moves is no reason to wait.
+// nothing moves is no reason to wait, unless the whole uplink is slow.
 //
 // One on which bytes move slowly is no reason to wait for long, either: a faulty primary could read a request as slowly as it
 // likes, and so could a carrier. So the timer trusts the links only for some times as long as large requests usually take,
@@ -68,13 +68,15 @@ func (a *call) leaves() bool {
 	if len(a.frames) == 0 {
 		return false
 	}
-	var moving, stuck, othersMove bool
+	var moving, stuck bool
 	now := a.client.cfg.Time.Now()
 	for i := range a.frames {
 		f, q := &a.frames[i], a.client.cfg.Queue(a.client.replicas[i])
 		if q.Moved != f.moved {
 			f.moved, f.seen = q.Moved, now
-			othersMove = othersMove || q.Out < q.In
+			if q.Out < q.In { // on a thin uplink, its bytes can wait behind others' for long
+				a.thin.stirred = now
+			}
 		}
 		if q.Out < f.end {
 			// TCP pauses after a loss, and the longer, the thinner the link is.
@@ -82,17 +84,16 @@ func (a *call) leaves() bool {
 			moving, stuck = moving || moves, stuck || !moves
 		}
 	}
-	// On an uplink that may be thin, its bytes can wait behind theirs for long.
-	moving = moving || (stuck && othersMove && !a.linksAreFast())
-	if now.Sub(a.queued) > max(a.trust(), a.thin.trust) && (!moving || !a.uplinkMayBeThin(now)) {
-		return false
+	before, waited := a.leaving, now.Sub(a.queued)
+	if !moving && !stuck {
+		a.leaving = false
+		return before && waited <= max(a.trust(), a.thin.trust)
 	}
-	if moving {
+	a.leaving = (moving && waited <= a.trust()) || a.uplinkMayBeThin(now, moving)
+	if a.leaving {
 		a.turn.renew()
 	}
-	before := a.leaving
-	a.leaving = moving
-	return moving || (before && !stuck)
+	return a.leaving
 }
 
 // queues reports whether the last large frame to a replica has not left yet. Another one behind it would only fill the uplink.
@@ -124,15 +125,21 @@ func (c *membership) carryTimeout() time.Duration {
 // slow, and has others to pass on.
 func (a *call) awaitCarrier() error {
 	look := max(a.firstLook(), min(a.client.departures.get(), waitMax*a.firstLook())) // in less, a slow link may seem stuck
-	if a.leaves() && a.leaving && a.queues(a.only) {                                  // frames for others say nothing about the carrier
+	leaves, queues := a.leaves(), a.queues(a.only)                                    // frames for others say nothing about the carrier
+	took := a.took(a.queued)
+	rest := a.wait - took
+	switch {
+	case queues && leaves:
 		a.awaitReplies(a.nextLook(look))
+		return nil
+	case queues && rest > 0: // only then is it worth padding
+		a.awaitReplies(min(look, rest))
 		return nil
 	}
 	a.passing = true
-	took := a.took(a.queued)
-	rest := a.wait - took
-	if !a.queues(a.only) {
+	if !queues {
 		noticed := max(0, took-look) // before the first look, it may have left at once
+		noticed = min(noticed, max(a.trust(), a.thin.trust))
 		a.client.departures.add(noticed)
 		rest = max(rest, min(2*time.Duration(len(a.client.replicas)-1)*noticed, tooLong))
 	}

@@ -11,8 +11,6 @@ import (
 	"bfsd/replica/wire"
 )
 
-const paddingBytes = 64<<10 - 8
-
 // slowUplink is a gateway's only link to all replicas: each frame leaves after those before it.
 type slowUplink struct {
 	mu      sync.Mutex
@@ -204,25 +202,38 @@ func TestASlowCarrierDelaysFewRequests(t *testing.T) {
 	})
 }
 
-// An uplink becomes a thousand times slower. Retransmissions must not fill it: each replica has one copy on its way at most.
+// An uplink becomes far slower. The padding shows that, so the request leaves once. A client that
+// cannot send any has one copy on its way to each replica at most.
 func TestRetransmissionsDoNotFillAnUplinkThatBecomesSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := newGroup(t, 4)
-		g.relays = true
-		u := &slowUplink{g: g, rate: 125_000_000}
-		c := u.connect(true)
-		for range 4 {
+	for _, k := range []struct {
+		kbits  int
+		pads   bool
+		copies float64
+	}{{1000, false, 4.01}, {300, true, 1.1}, {1000, true, 1.1}, {5000, true, 1.1}, {20_000, true, 1.1}} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newGroup(t, 4)
+			g.relays = true
+			u := &slowUplink{g: g, rate: 125_000_000}
+			c := g.connect(func(cfg *Config) {
+				cfg.Send, cfg.Queue = u.send, u.queue
+				cfg.Carries = func(wire.Principal) bool { return true }
+				if k.pads {
+					cfg.Pad = func(to wire.Principal) { u.send(to, make([]byte, paddingBytes)) }
+				}
+			})
+			for range 4 {
+				invokeMiB(t, c)
+			}
+			before := u.sent()
+			u.rate = k.kbits * 125
 			invokeMiB(t, c)
-		}
-		before := u.sent()
-		u.rate = 125_000
-		invokeMiB(t, c)
-		if sent := (u.sent() - before) / mib; sent > 4 {
-			t.Errorf("one request was sent %d times", sent)
-		}
-		c.Close()
-		time.Sleep(time.Hour) // what is on its way arrives
-	})
+			if copies := float64(u.sent()-before) / mib; copies > k.copies {
+				t.Errorf("%+v: one request was sent %.2f times", k, copies)
+			}
+			c.Close()
+			time.Sleep(time.Hour) // what is on its way arrives
+		})
+	}
 }
 
 // The replier of large writes keeps the results back. Replica 3 has a slow link, so its copy of the request is still leaving.
