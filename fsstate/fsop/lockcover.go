@@ -3,7 +3,6 @@ package fsop
 import (
 	"cmp"
 	"math"
-	"time"
 )
 
 // A cover is a lock on a whole file that a gateway holds for a client on its own machine, for about
@@ -17,7 +16,7 @@ const LevelCovers FeatureLevel = 11
 
 const (
 	// CoverTime is for how long a gateway uses a cover. No result depends on when it ends it.
-	CoverTime = 100 * time.Millisecond
+	CoverTime = Second / 10
 	// CoveredMax bounds Uncover.Locks.
 	CoveredMax = 16
 	// CoverPauseAll is for how long PauseCovers lasts if it names no file.

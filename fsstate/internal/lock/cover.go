@@ -121,8 +121,8 @@ func (l *locking) cover(op *fsop.Op, a *fsop.Lock, ino uint64, want *heldLock) b
 	return true
 }
 
-// meetsOnlyCovers reports whether a lock that others' conflict with must be asked for again. Whoever
-// polls anyway does so for covers too, unless one may be their own.
+// meetsOnlyCovers reports whether a lock that others' conflict with must be asked for again. A client
+// that polls anyway does so for covers too, unless one may be their own.
 func (f *fileLocks) meetsOnlyCovers(op *fsop.Op, a *fsop.Lock, want *heldLock) bool {
 	polls := a.Front == fsop.LockPolls && (op.Arrival == nil || op.Arrival.Cover == 0)
 	refuses := func(h *heldLock) bool { return !h.owner.cover && h.conflicts(want) }

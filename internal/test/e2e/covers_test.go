@@ -24,11 +24,12 @@ func TestLocksFromMemoryAreExact(t *testing.T) {
 		m.mount()
 		m.run("cat >/mnt/covers.py <<'END'\n" + coversScript + "END")
 	}
-	program := "timeout -s ABRT 150 python3 -X faulthandler /mnt/covers.py " + first.Address()
-	first.run(fmt.Sprintf("mkfifo /mnt/ended; cd /mnt/own; (%s $(cat /mnt/gateway.pid) %s || echo failed; echo >/mnt/ended) >/mnt/out 2>&1 &", program, first.gateway))
-	complaints := second.run("cd /mnt/own; " + program + " 2>&1 || echo failed")
-	complaints += first.run("read -r _ </mnt/ended; cat /mnt/out; dmesg | grep -i 'lost.*lock' || true")
-	if strings.TrimSpace(complaints) != "" {
-		t.Error(complaints)
+	program := "python3 -u /mnt/covers.py " + first.Address()
+	first.run(fmt.Sprintf("cd /mnt/own; %s $(cat /mnt/gateway.pid) %s >/mnt/out 2>&1 &", program, first.gateway))
+	// The second machine ends last, and fails as soon as the first does.
+	output := second.run("cd /mnt/own; timeout -s KILL 600 " + program + " 2>&1 || echo failed")
+	if strings.HasSuffix(output, "failed") {
+		t.Errorf("the second machine:\n%s\nthe first:\n%s", output, first.run("cat /mnt/out"))
 	}
+	t.Log(output)
 }

@@ -7,6 +7,7 @@ import fcntl, os, socket, sqlite3, struct, subprocess, sys, time
 from fcntl import LOCK_EX, LOCK_NB, LOCK_SH, LOCK_UN
 
 first = len(sys.argv) > 2
+os.environ["PWD"] = "/"  # a new gateway must not look at its own mount
 
 
 def connect():
@@ -152,10 +153,14 @@ def killed(unlocks):
 
 
 def has_threads(pid):
-    return subprocess.run(f"grep -qs '^State:.[^Z]' /proc/{pid}/task/*/status", shell=True, cwd="/").returncode == 0
+    try:
+        return any("State:\tZ" not in open(f"/proc/{pid}/task/{t}/status").read() for t in os.listdir(f"/proc/{pid}/task"))
+    except (FileNotFoundError, ProcessLookupError):
+        return os.path.exists(f"/proc/{pid}")
 
 
 def run(case, argument):
+    print(case.__name__, argument, time.strftime("%X"))
     fd = case(argument)
     meet()
     os.close(fd)
@@ -167,3 +172,4 @@ for case in released, ranges, readers, counter:
 database()
 run(killed, False)
 run(killed, True)
+meet()

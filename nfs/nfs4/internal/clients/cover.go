@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"bfsd/fsstate/fsop"
-	"bfsd/internal/base/ctxtime"
+	"bfsd/nfs/internal/covers"
 	"bfsd/nfs/rpc"
 )
 
@@ -129,17 +129,15 @@ func (r *Registry) dropCover(k *cover) {
 
 // endInTime ends a cover after fsop.CoverTime, and tries until the table answers or the server closes.
 func (r *Registry) endInTime(k *cover) {
-	const retryPause = time.Second
-	time.AfterFunc(fsop.CoverTime, func() {
+	time.AfterFunc(covers.Time, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		c := &Call{reg: r, Ctx: r.ctx}
-		for r.ctx.Err() == nil {
-			ended := c.endCover(k)
-			if ended {
-				return
-			}
-			r.unlocked(func() { ctxtime.Sleep(r.ctx, retryPause) })
+		if r.ctx.Err() != nil {
+			return
+		}
+		ended := (&Call{reg: r, Ctx: r.ctx}).endCover(k)
+		if !ended {
+			r.endInTime(k)
 		}
 	})
 }
