@@ -78,11 +78,12 @@ func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 
 func describeLock(o *operator.Operator, l audit.Lock, machines map[string]string) lockJSON {
 	d := lockJSON{State: "holds", Mode: "read", First: l.First, Machine: cmp.Or(machines[l.Machine], l.Machine), Path: l.Path, PathBase64: unlessText(l.Path)}
-	if l.Waits {
+	switch {
+	case l.Waits:
 		d.State = "waits"
-	} else if l.Lapsed {
+	case l.Lapsed:
 		d.State = "expired"
-	} else if l.IsCover() {
+	case l.IsCover():
 		d.State = "covers"
 	}
 	if l.Exclusive {
