@@ -406,7 +406,7 @@ func randomize(rnd *rand.Rand, v reflect.Value) {
 		return (int64(1)<<rnd.IntN(64) + int64(rnd.IntN(3)) - 1) * int64(1-2*rnd.IntN(2))
 	}
 	switch v.Kind() {
-	case reflect.Uint8, reflect.Uint32, reflect.Uint64:
+	case reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(near()) << (64 - v.Type().Bits()) >> (64 - v.Type().Bits()))
 	case reflect.Int64:
 		v.SetInt(near())
