@@ -29,7 +29,7 @@ func (r *run) eachChunk(s *source, next func(uint64) uint64, use func(offset uin
 	uses, ctx := errgroup.WithContext(r.ctx)
 	for offset := next(0); offset < s.Size; {
 		start := offset &^ (fsop.PageSize - 1)
-		size := min(s.Size-start, fsop.IOMax)
+		size := s.chunkEnd(offset) - start
 		if err := r.bytes.Acquire(ctx, int64(size)); err != nil {
 			return cmp.Or(uses.Wait(), err)
 		}
@@ -48,6 +48,24 @@ func (r *run) eachChunk(s *source, next func(uint64) uint64, use func(offset uin
 	}
 	err := uses.Wait()
 	return cmp.Or(s.unchanged(), err)
+}
+
+// holeLeast is the size from which a hole costs more to read than to skip.
+const holeLeast = 128 << 10
+
+// chunkEnd returns where the chunk with an offset ends: at the next large hole, or when it is full.
+func (s *source) chunkEnd(offset uint64) uint64 {
+	limit := min(s.Size, offset&^(fsop.PageSize-1)+fsop.IOMax)
+	for {
+		end := s.nextHole(offset)
+		if end >= limit {
+			return limit
+		}
+		offset = s.nextData(end)
+		if offset >= min(limit, end+holeLeast) {
+			return end
+		}
+	}
 }
 
 func buffer(size uint64) (data []byte, free func()) {

@@ -12,8 +12,8 @@
 //     lookup there then says that it is gone or has another type, or a second listing lacks it, too.
 //   - Nothing is remembered between runs.
 //
-// Memory grows only with the depth of the tree, the number of files with several names, and by
-// eight bytes for each name of the directories that are being compared.
+// Beyond listedMax, memory grows only with the depth of the tree, the number of files with several
+// names, and by eight bytes for each name of the directories that are being compared.
 package put
 
 import (
@@ -37,6 +37,7 @@ const (
 	dirsInFlight  = 64
 	bytesInFlight = 16 << 20
 	depthMax      = 4096
+	listedMax     = 100_000 // entries of all listings beyond their first pages: some 30 MB
 )
 
 // Mode says what a run does about a file that differs.
@@ -101,6 +102,7 @@ type run struct {
 
 	files, dirs, bytes *semaphore.Weighted             // in flight
 	removals           *semaphore.Weighted             // apart from files, which wait for the directories that they replace
+	listed             *semaphore.Weighted             // up to listedMax
 	top                *fsop.Attr                      // of Target; set before its entries are visited
 	root               *source                         // of Source
 	exported           func() (map[uint64]bool, error) // readExports, once
@@ -122,7 +124,7 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 	r := &run{
 		Options: o, Stats: stats, backend: backend, root: source, links: links{claimed: map[uint64]bool{}},
 		files: semaphore.NewWeighted(filesInFlight), dirs: semaphore.NewWeighted(dirsInFlight), bytes: semaphore.NewWeighted(bytesInFlight),
-		removals: semaphore.NewWeighted(filesInFlight),
+		removals: semaphore.NewWeighted(filesInFlight), listed: semaphore.NewWeighted(listedMax),
 	}
 	r.exported = sync.OnceValues(r.readExports)
 	r.checkPatterns = sync.OnceFunc(r.warnOfUnmatched)

@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"bfsd/fsstate"
 	"bfsd/fsstate/fsop"
@@ -126,13 +129,30 @@ func TestASmallFileTakesThreeCallsAndASecondRunChangesNothing(t *testing.T) {
 		t.Errorf("%d calls for 500 files", n)
 	}
 	m.must(Check, Copy)
-	if m.changes.Load() > 0 || m.calls.Load() > 500 {
+	if m.changes.Load() > 0 || m.calls.Load() > 20 {
 		t.Errorf("the second run makes %d calls and %d changes", m.calls.Load(), m.changes.Load())
 	}
 	m.sh("chmod 600 7")
 	m.must(Copy)
 	if m.changes.Load() != 1 || m.attr("7").Mode != 0o600 {
 		t.Errorf("a new mode takes %d changes, and gives %+v", m.changes.Load(), m.attr("7"))
+	}
+}
+
+func TestListingsStayWithinTheirMemory(t *testing.T) {
+	tier.Slow(t)
+	m := newMove(t, fsstate.Config{}, `for i in $(seq 900); do : >$i; done`)
+	m.must(Copy)
+	r := &run{ctx: t.Context(), backend: m, listed: semaphore.NewWeighted(pageEntries)}
+	d := &dir{target: handle(m.attr(".")), listedAll: true}
+	kit.Must(t, r.list(d, d.target))
+	if len(d.listed) > 2*pageEntries {
+		t.Errorf("%d entries are listed", len(d.listed))
+	}
+	for i := range 900 {
+		if a, err := r.lookup(place{d, strconv.Itoa(i + 1)}); a == nil {
+			t.Fatalf("file %d is missing: %v", i+1, err)
+		}
 	}
 }
 
@@ -193,6 +213,25 @@ func TestCheckFindsOtherBytesAlsoWhereTheSourceHasAHole(t *testing.T) {
 	m.must(Copy)
 	m.sh("echo b >f; : >s; truncate -s 2G s; touch -d @1 f s")
 	m.fails(Check, `/f": the contents differ`, `/s": the contents differ`)
+}
+
+func TestCheckReadsNoLargeHoleAndFindsWhatTheCopyHasThere(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "for i in $(seq 20); do truncate -s ${i}M s; echo >>s; done; echo >t; truncate -s 4M t; touch -d @1 t")
+	var read atomic.Uint32
+	m.before = func(_ context.Context, args fsop.Args) error {
+		if a, ok := args.(*fsop.Read); ok {
+			read.Add(a.Count)
+		}
+		return nil
+	}
+	m.must(Copy, Check)
+	if read.Load() > 21*holeLeast {
+		t.Errorf("%d bytes were read for 21 pages", read.Load())
+	}
+	m.sh("echo >t; truncate -s 512K t; echo >>t; truncate -s 4M t; touch -d @2 t")
+	m.must(Copy)
+	m.sh("echo >t; truncate -s 4M t; touch -d @2 t")
+	m.fails(Check, `/t": the contents differ`)
 }
 
 func TestProblemsAreNamedAndTheRestGoesOn(t *testing.T) {

@@ -221,6 +221,17 @@ func (s *source) nextData(offset uint64) uint64 {
 	return max(offset, uint64(next)) // next is 0 if the file system cannot tell
 }
 
+// nextHole skips the data at an offset, up to the end of their last page.
+func (s *source) nextHole(offset uint64) uint64 {
+	if s.showsHoles() {
+		hole, err := s.data.Seek(int64(offset), unix.SEEK_HOLE)
+		if err == nil && uint64(hole) > offset {
+			return wholePages(uint64(hole))
+		}
+	}
+	return wholePages(s.Size)
+}
+
 // dataSpace bounds the space of a copy's pages. Used does not, because the source may compress.
 func (s *source) dataSpace() (space uint64, err error) {
 	if !s.hasData() {
@@ -230,11 +241,7 @@ func (s *source) dataSpace() (space uint64, err error) {
 		return wholePages(s.Size), err
 	}
 	for start := s.nextData(0); start < s.Size; {
-		end := wholePages(s.Size)
-		hole, err := s.data.Seek(int64(start), unix.SEEK_HOLE)
-		if err == nil && uint64(hole) > start {
-			end = wholePages(uint64(hole))
-		}
+		end := s.nextHole(start)
 		space += wholePages(end - start)
 		start = s.nextData(end)
 	}

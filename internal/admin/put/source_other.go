@@ -25,4 +25,5 @@ func (*source) openData() error                    { return errSystem }
 func (*source) read([]byte, uint64) error          { return errSystem }
 func (*source) unchanged() error                   { return errSystem }
 func (*source) nextData(offset uint64) uint64      { return offset }
+func (s *source) nextHole(uint64) uint64           { return s.Size }
 func (*source) dataSpace() (uint64, error)         { return 0, errSystem }
