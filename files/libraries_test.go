@@ -242,6 +242,31 @@ func TestSmallReadsInSequenceAreNearlyAsFastAsACopy(t *testing.T) {
 	})
 }
 
+// The first lookup in a directory learns only a few hundred entries.
+func TestManyLookupsInALargeDirectoryTakeFewRoundTrips(t *testing.T) {
+	tier.Slow(t)
+	simulate(t, nil, func(t *testing.T, w *world.World) {
+		const names, roundTrip = 600, 20 * time.Millisecond
+		writer := open(w, options(w, "one")).Billy(w.Context(), User{})
+		for i := range names {
+			w.Must(writer.MkdirAll(fmt.Sprint("large/", i), 0o777))
+		}
+		setLines(w, w.Desk, func(l *simnet.Line) { l.Delay = roundTrip / 2 })
+		files := open(w, options(w, "two")).Billy(w.Context(), User{})
+		time.Sleep(5 * time.Second) // simulated; the cache keeps nothing that has just changed
+		took := timeOf(func() {
+			for i := range 2 * names {
+				if _, err := files.Stat(fmt.Sprint("large/", i)); (err == nil) != (i < names) {
+					t.Fatalf("name %d: %v", i, err)
+				}
+			}
+		})
+		if trips := took / roundTrip; trips > names/6 {
+			t.Errorf("%d lookups took %d round trips", 2*names, trips)
+		}
+	})
+}
+
 func TestAWriteSurvivesADeadlineDuringAViewChange(t *testing.T) {
 	tier.Slow(t)
 	simulate(t, nil, func(t *testing.T, w *world.World) {

@@ -23,7 +23,7 @@ type Cache struct {
 	filled map[uint64]bool     // files of which it has the contents
 	page   [fsop.PageSize]byte // a buffer
 	large  map[uint64]uint32   // directories whose entries take more bytes than this
-	missed map[uint64]uint64   // of whole directories: entries that were asked for again, by name or in pages
+	missed map[uint64]uint64   // of whole or large directories: entries that were asked for, by name or in pages
 
 	pieces    pieces.Index // of large files
 	piecesMax uint64       // their memory, in bytes
@@ -61,7 +61,7 @@ func (c *Cache) Fill(a *fsop.Fill, r *fsop.ObserveResult, may func(ino uint64) b
 	if !c.begun || r.Status != fsop.OK {
 		return true
 	}
-	if a.Name != "" && c.whole[a.Object.Ino] {
+	if a.Name != "" && (c.whole[a.Object.Ino] || c.large[a.Object.Ino] > 0) {
 		c.missed[a.Object.Ino]++
 	}
 	taken := make(map[uint64]bool)

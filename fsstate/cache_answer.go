@@ -114,13 +114,15 @@ func (c *Cache) narrow(ask *fsop.Fill, incomplete fsop.Result, missing []uint64)
 		} else if listing.Dir.Size >= listedFrom && !c.worn(dir) {
 			return nil, false // see LearnListing
 		}
+	case tooLarge && c.large[dir] < fsop.ObserveMax && c.worn(dir): // a listing would get more
+		ask.Entries = fsop.ObserveMax
 	case tooLarge, c.whole[dir] && !c.worn(dir):
 		ask.Entries = 0
 	}
 	return ask, true
 }
 
-// worn reports whether the misses in a whole directory have cost about half as much as learning it again.
+// worn reports whether the misses in a directory have cost about half as much as learning all of it.
 func (c *Cache) worn(dir uint64) bool {
 	const sizePerMiss = 512 // a call costs as much as six entries, and an entry adds some 40 to the size
 	n, _ := c.inode(dir)
