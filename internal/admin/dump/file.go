@@ -14,6 +14,7 @@ import (
 
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/hole"
 	"bfsd/internal/cluster/clusterdir"
 )
 
@@ -113,10 +114,18 @@ type syncingFile struct {
 
 func (f *syncingFile) Write(b []byte) (int, error) {
 	if f.unsynced += len(b); f.unsynced > syncEvery {
-		f.syncs.Go(f.file.Sync)
+		f.syncs.Go(f.sync)
 		f.unsynced = len(b)
 	}
 	return f.file.Write(b)
+}
+
+// sync also frees the kernel's cache for the next bytes. New memory costs more than the copy, and a
+// backup would displace what the machine's users need.
+func (f *syncingFile) sync() error {
+	err := f.file.Sync()
+	hole.Uncache(f.file, 0, 0) // all that is on the disk
+	return err
 }
 
 // createSecret creates a file that only this user can read. It replaces the leftover of an earlier

@@ -219,6 +219,9 @@ func (c *converger) take(in slot, n Node) error {
 		for at := 0; at < len(pairs); {
 			k, val, next := pairAt(pairs, at)
 			at = next
+			if t.passOn(k, val, n.Digest) {
+				continue
+			}
 			t.Put(k, val)
 			if len(val) >= PageMin { // it has the leaf to itself
 				t.root.leaf(k).hashedAs(n.Digest)

@@ -28,19 +28,45 @@ func (r Reader) Get(k Key) ([]byte, bool) {
 }
 
 // Scan calls yield for every pair from lo to hi, both included, in key order, until it returns false.
-func (r Reader) Scan(lo, hi Key, yield func(k Key, val []byte) bool) { r.ScanBut(lo, hi, nil, yield) }
-
-// ScanBut is Scan without the pages for which skip returns true, given their length. It does not read those.
-func (r Reader) ScanBut(lo, hi Key, skip func(k Key, size int) bool, yield func(k Key, val []byte) bool) {
+func (r Reader) Scan(lo, hi Key, yield func(k Key, val []byte) bool) {
 	r.leaves(lo, hi, func(n *node) bool {
-		if n.kind == paged && skip != nil {
-			return skip(n.key, int(n.size-pairHead)) || yield(n.key, r.value(n, n.key)) // the next ones may be skipped
-		}
 		if n.kind != bucket {
 			return yield(n.key, r.value(n, hi))
 		}
 		return n.scanBucket(lo, hi, yield)
 	})
+}
+
+// ScanBut is Scan without the pages for which skip returns true, given their length. It does not read those.
+func (r Reader) ScanBut(lo, hi Key, skip func(k Key, size int) bool, yield func(k Key, val []byte) bool) {
+	if r.root != nil && lo.Compare(hi) <= 0 {
+		r.scanBut(r.root, lo, hi, skip, yield)
+	}
+}
+
+func (r Reader) scanBut(n *node, lo, hi Key, skip func(k Key, size int) bool, yield func(k Key, val []byte) bool) bool {
+	switch {
+	case n.kind == bucket:
+		return n.scanBucket(lo, hi, yield)
+	case n.kind != inner:
+		outside := lo.Compare(n.key) > 0 || n.key.Compare(hi) > 0
+		if outside || (n.kind == paged && skip(n.key, int(n.size-pairHead))) {
+			return true
+		}
+		return yield(n.key, r.value(n, n.key)) // the next ones may be skipped
+	}
+	from, to := n.slot().digitsIn(lo, hi)
+	for i := from; i <= to; i++ {
+		if n.hasOnlyPages() { // its size tells all about its leaves, so they need not come from the index
+			k := n.slot().child(i).prefix
+			if !skip(k, ValueMax) && !yield(k, r.value(r.child(n, i), k)) {
+				return false
+			}
+		} else if kid := r.child(n, i); kid != nil && !r.scanBut(kid, lo, hi, skip, yield) {
+			return false
+		}
+	}
+	return true
 }
 
 // scanBucket is Scan for a bucket. It reports whether later leaves are wanted.

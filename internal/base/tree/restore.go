@@ -9,6 +9,7 @@ func (t *Tree) Restore(root Digest, fetch func(more []Digest) ([]Node, error), k
 		if t.came != nil {
 			t.root = t.came
 		}
+		t.pages.scratch.first = t.came == nil && t.pages.scratch.stored == nil
 		defer func() { t.came = t.root }()
 		return t.Converge(root, fetch, kept, func(bytes int) error {
 			t.mustSpill(Key{}, bytes)

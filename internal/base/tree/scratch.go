@@ -15,12 +15,29 @@ type scratch struct {
 	Scratch
 	stored  *Snapshot // nil: the empty state
 	pending int       // about the memory of what came since
+	first   bool      // the last Restore began with nothing stored, so its pages replace none
 }
 
 // UseScratch is UseIndex for a tree without checkpoints.
 func (c *PageCache) UseScratch(s Scratch) {
 	c.UseIndex(s)
 	c.scratch = &scratch{Scratch: s}
+}
+
+// passOn is Put for a page of the first Restore, which goes to the Scratch at once and takes no
+// memory. It does nothing unless it returns true.
+func (t *Tree) passOn(k Key, val []byte, leaf Digest) bool {
+	c := t.pages
+	if c == nil || c.scratch == nil || !c.scratch.first || len(val) < PageMin || k.Compare(c.last) > 0 {
+		return false
+	}
+	if err := c.scratch.Put(k.Append(nil), val); err != nil {
+		panic(&LostPageError{k, err})
+	}
+	t.Put(k, elsewhere[:len(val)])
+	t.root.leaf(k).storedAs(leaf)
+	c.nodes.taken.Add(nodeSize) // markStored passes over it
+	return true
 }
 
 // spill notes the memory of new pairs, and stores the tree when they take a quarter of the cache.

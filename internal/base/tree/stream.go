@@ -140,6 +140,45 @@ func (w *Row) AppendTo(b []byte) []byte {
 	return b
 }
 
+// ScanOnce is Scan for pairs that nobody needs again: whole pages stay out of memory. A value is
+// valid only during the call.
+func (r Reader) ScanOnce(lo, hi Key, yield func(k Key, val []byte) bool) {
+	if !r.pages.streams(hi) {
+		r.Scan(lo, hi, yield)
+		return
+	}
+	pages := buffer.Get(readAhead * ValueMax)
+	defer pages.Release()
+	var leaves []*node // consecutive whole pages that yield has not got yet
+	flush := func() bool {
+		row := Row{of: r, leaves: leaves, stream: true}
+		values := row.AppendTo(pages.B[:0])
+		leaves = leaves[:0]
+		for i, n := range row.leaves {
+			if !yield(n.key, values[i*ValueMax:][:ValueMax]) {
+				return false
+			}
+		}
+		return true
+	}
+	r.leaves(lo, hi, func(n *node) bool {
+		whole := n.kind == paged && n.size == pairHead+ValueMax
+		follows := len(leaves) > 0 && n.key == Key{leaves[0].key.Hi, leaves[0].key.Lo + uint64(len(leaves))}
+		if (!whole || !follows || len(leaves) == readAhead) && !flush() {
+			return false
+		}
+		switch {
+		case whole:
+			leaves = append(leaves, n)
+			return true
+		case n.kind == bucket:
+			return n.scanBucket(lo, hi, yield)
+		}
+		return yield(n.key, r.value(n, n.key))
+	})
+	flush()
+}
+
 // fits reports whether a value up to a key is small enough to stay in memory. The end of a larger
 // one would only displace its beginning.
 func (c *PageCache) fits(last Key) bool { return last.Lo < uint64(c.limit.Load())/2 }

@@ -17,6 +17,9 @@ type index struct {
 	db    *pebble.DB
 	batch pebble.Batch
 	key   []byte
+	idle  *pebble.Iterator // of the last scan: the next one is mostly nearby. nil: there is none
+
+	commits uint64 // an iterator does not see later ones
 }
 
 const (
@@ -50,18 +53,34 @@ func (x *index) drop(prefix byte, from, to []byte) error {
 }
 
 // scan calls yield for the committed values from one key to another, until it returns false.
-func (x *index) scan(prefix byte, from, to []byte, yield func(key, value []byte) bool) error {
+func (x *index) scan(prefix byte, from, to []byte, yield func(key, value []byte) bool) (err error) {
 	if x.db == nil {
 		return nil
 	}
+	iter, commits := x.idle, x.commits
+	x.idle = nil // yield may scan, too
+	if iter == nil {
+		if iter, err = x.db.NewIter(nil); err != nil {
+			return err
+		}
+	}
 	start, end := span(prefix, from, to)
-	iter, err := x.db.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
-	if err != nil {
-		return err
+	iter.SetBounds(start, end)
+	for ok := iter.SeekGE(start); ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
 	}
-	for ok := iter.First(); ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
+	if iter.Error() != nil || x.idle != nil || commits != x.commits {
+		return iter.Close()
 	}
-	return iter.Close()
+	x.idle = iter
+	return nil
+}
+
+// closeIdle ends the iterator that scan has kept.
+func (x *index) closeIdle() {
+	if x.idle != nil {
+		_ = x.idle.Close() // scan keeps none with an error
+		x.idle = nil
+	}
 }
 
 // Adopt implements tree.Writer. A temporary store has no log.
@@ -98,12 +117,15 @@ func (x *index) Commit() (err error) {
 			return err
 		}
 	}
+	x.closeIdle()
+	x.commits++
 	defer x.batch.Reset()
 	return x.db.Apply(&x.batch, pebble.NoSync)
 }
 
 // Close frees the memory and the disk space.
 func (x *index) Close() (err error) {
+	x.closeIdle()
 	if x.db != nil {
 		err, x.db = x.db.Close(), nil
 	}

@@ -163,3 +163,21 @@ func TestPackedPagesComeBackAndTakeLittleSpace(t *testing.T) {
 		kit.Must(t, p.free(from, to))
 	}
 }
+
+// A scan reuses the iterator of the last one, but none that is older than a commit.
+func TestAScanSeesEachCommit(t *testing.T) {
+	x := newIndex(Place{Output: t.TempDir()})
+	defer x.Close()
+	add := func(key byte) { kit.Must(t, errors.Join(x.PutRecord([]byte{key}, []byte{key}), x.Commit())) }
+	count := func(meanwhile func()) (n int) {
+		kit.Must(t, x.scan(prefixRecord, []byte{0}, []byte{9}, func(_, _ []byte) bool { n++; meanwhile(); return true }))
+		return n
+	}
+	add(1)
+	count(func() { add(2) })
+	during := count(func() {})
+	add(3)
+	if after := count(func() {}); during != 2 || after != 3 {
+		t.Errorf("scans found %d and %d records, want 2 and 3", during, after)
+	}
+}
