@@ -17,7 +17,7 @@ type index struct {
 	db    *pebble.DB
 	batch pebble.Batch
 	key   []byte
-	idle  *pebble.Iterator // of the last scan: the next one is mostly nearby. nil: there is none
+	idle  map[byte]*pebble.Iterator // of the last scan with each prefix: the next one is mostly nearby
 
 	commits uint64 // an iterator does not see later ones
 }
@@ -31,7 +31,7 @@ const (
 )
 
 func newIndex(place Place) *index {
-	return &index{disk: tables{FS: vfs.NewMem(), files: place.indexFiles(), warn: place.Warn, moved: map[string]piece{}}}
+	return &index{disk: tables{FS: vfs.NewMem(), files: place.indexFiles(), warn: place.Warn, moved: map[string]piece{}}, idle: map[byte]*pebble.Iterator{}}
 }
 
 // set changes a value, or removes it if it is nil.
@@ -57,8 +57,8 @@ func (x *index) scan(prefix byte, from, to []byte, yield func(key, value []byte)
 	if x.db == nil {
 		return nil
 	}
-	iter, commits := x.idle, x.commits
-	x.idle = nil // yield may scan, too
+	iter, commits := x.idle[prefix], x.commits
+	delete(x.idle, prefix) // yield may scan, too
 	if iter == nil {
 		if iter, err = x.db.NewIter(nil); err != nil {
 			return err
@@ -68,19 +68,19 @@ func (x *index) scan(prefix byte, from, to []byte, yield func(key, value []byte)
 	iter.SetBounds(start, end)
 	for ok := iter.SeekGE(start); ok && yield(iter.Key()[1:], iter.Value()); ok = iter.Next() {
 	}
-	if iter.Error() != nil || x.idle != nil || commits != x.commits {
+	if iter.Error() != nil || x.idle[prefix] != nil || commits != x.commits {
 		return iter.Close()
 	}
-	x.idle = iter
+	x.idle[prefix] = iter
 	return nil
 }
 
-// closeIdle ends the iterator that scan has kept.
+// closeIdle ends the iterators that scan has kept.
 func (x *index) closeIdle() {
-	if x.idle != nil {
-		_ = x.idle.Close() // scan keeps none with an error
-		x.idle = nil
+	for _, iter := range x.idle {
+		_ = iter.Close() // scan keeps none with an error
 	}
+	clear(x.idle)
 }
 
 // Adopt implements tree.Writer. A temporary store has no log.
