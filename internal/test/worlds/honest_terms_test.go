@@ -24,14 +24,20 @@ func TestSeveralHonestWritersEndNoTerm(t *testing.T) {
 		mbits              float64
 		gateways, replicas int // that write
 		inFlight           int
+		farPrimary         time.Duration
 		uplink             float64 // of the gateways, in Mbit/s; 0: as all links
 		lasts              time.Duration
 	}
 	for _, k := range []job{
-		{mbits: 100, replicas: 2, inFlight: 1, lasts: 20 * time.Second},
-		{mbits: 100, replicas: 2, inFlight: 2, lasts: 20 * time.Second},
+		{mbits: 100, gateways: 3, inFlight: 8, lasts: 20 * time.Second},
+		{mbits: 100, replicas: 2, inFlight: 8, lasts: 20 * time.Second},
+		{mbits: 100, replicas: 4, inFlight: 8, lasts: 30 * time.Second},
 		{mbits: 100, replicas: 4, inFlight: 1, lasts: 30 * time.Second},
-		{mbits: 1000, gateways: 3, inFlight: 4, uplink: 5, lasts: 60 * time.Second},
+		{mbits: 20, replicas: 4, inFlight: 4, lasts: 90 * time.Second},
+		{mbits: 20, gateways: 3, inFlight: 4, lasts: 90 * time.Second},
+		{mbits: 1000, gateways: 3, inFlight: 4, uplink: 5, lasts: 90 * time.Second},
+		{mbits: 1000, gateways: 2, inFlight: 1, farPrimary: 20 * time.Millisecond, lasts: 20 * time.Second},
+		{mbits: 1000, replicas: 4, inFlight: 1, lasts: 15 * time.Second},
 	} {
 		t.Run(fmt.Sprintf("%+v", k), func(t *testing.T) {
 			o := world.Options{Empty: true, Even: true, Gateways: []string{"a", "b", "c"}, Cluster: func(c *config.Cluster) { c.Durability, c.Exports = config.Memory, nil }}
@@ -40,6 +46,9 @@ func TestSeveralHonestWritersEndNoTerm(t *testing.T) {
 				for _, m := range w.Machines {
 					m.Limit(rate, rate)
 					setLines(w, m, func(l *simnet.Line) { l.Delay = 100 * time.Microsecond })
+				}
+				if k.farPrimary > 0 {
+					setLines(w, w.Replicas[0].Machine, func(l *simnet.Line) { l.Delay = k.farPrimary })
 				}
 				var hosts []*world.Member
 				for _, g := range w.Gateways[:k.gateways] {

@@ -76,11 +76,7 @@ func (m *Meter) cost() float64 {
 		all = append(all, max(c[0], c[1]))
 	}
 	slices.Sort(all)
-	cost := all[len(all)-1-len(all)/3]
-	if cost == 0 && m.total < firstBytes {
-		return firstCost
-	}
-	return cost
+	return all[len(all)-1-len(all)/3]
 }
 
 // Inflow describes the frames that are arriving, or have just arrived. Those that have stopped or
@@ -91,6 +87,7 @@ type Inflow struct {
 	From  uint64 // the set of replicas among the senders
 	Slow  bool   // other frames trickle: their senders are faulty, or the link has become slower
 	Trip  int64  // the round trip to the peers; 0: unknown
+	MiB   int64  // the time that the link has lately needed for one, even if nothing is arriving; 0: unknown
 }
 
 // Inflow describes the present. TCP may pause for a round trip.
@@ -101,6 +98,10 @@ func (m *Meter) Inflow(now, trip int64) Inflow {
 		return now-f.last > forgotten || f.got == f.size && now-f.last > pause
 	})
 	in, cost := Inflow{Trip: trip}, m.cost()
+	in.MiB = int64(cost * (1 << 20))
+	if cost == 0 && m.total < firstBytes {
+		cost = firstCost
+	}
 	for _, f := range m.frames {
 		if now-f.began <= pause+trip+int64(trickle*cost*float64(m.total-f.before)) {
 			in.Frame = max(in.Frame, int64(cost*float64(min(f.size, wire.MaxOp))))
