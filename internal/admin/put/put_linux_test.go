@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"strconv"
@@ -232,6 +233,27 @@ func TestCheckReadsNoLargeHoleAndFindsWhatTheCopyHasThere(t *testing.T) {
 	m.must(Copy)
 	m.sh("echo >t; truncate -s 4M t; touch -d @2 t")
 	m.fails(Check, `/t": the contents differ`)
+}
+
+// The search for a hole passes all data before it. One for each chunk would take quadratic time.
+func TestALongRunOfDataIsSearchedOnce(t *testing.T) {
+	m := newMove(t, fsstate.Config{}, "yes | head -c 3500K >s; truncate -s 1G s")
+	root, err := openSource(m.from)
+	kit.Must(t, err)
+	defer root.close()
+	s, err := root.open("s", false)
+	kit.Must(t, err)
+	defer s.close()
+	kit.Must(t, s.openData())
+	offset := s.chunkEnd(0)
+	_, err = s.data.Seek(0, io.SeekStart) // only a search moves the position
+	kit.Must(t, err)
+	if end := s.chunkEnd(offset); end != 2*fsop.IOMax {
+		t.Errorf("the second chunk ends at %d", end)
+	}
+	if position, _ := s.data.Seek(0, io.SeekCurrent); position != 0 {
+		t.Errorf("the second chunk has searched up to %d again", position)
+	}
 }
 
 func TestProblemsAreNamedAndTheRestGoesOn(t *testing.T) {

@@ -23,6 +23,8 @@ type descriptors struct {
 	fd      int
 	data    *os.File // of a regular file, after openData
 	listing *os.File // of a directory, after readNames; it then owns fd
+
+	dataFrom, dataTo uint64 // the data that nextHole has last passed. The search takes time for each page
 }
 
 func (s *source) proc() string { return "/proc/self/fd/" + strconv.Itoa(s.fd) }
@@ -223,10 +225,14 @@ func (s *source) nextData(offset uint64) uint64 {
 
 // nextHole skips the data at an offset, up to the end of their last page.
 func (s *source) nextHole(offset uint64) uint64 {
+	if s.dataFrom <= offset && offset < s.dataTo {
+		return s.dataTo
+	}
 	if s.showsHoles() {
 		hole, err := s.data.Seek(int64(offset), unix.SEEK_HOLE)
 		if err == nil && uint64(hole) > offset {
-			return wholePages(uint64(hole))
+			s.dataFrom, s.dataTo = offset, wholePages(uint64(hole))
+			return s.dataTo
 		}
 	}
 	return wholePages(s.Size)
