@@ -193,6 +193,32 @@ func TestOtherChangesLeaveACachedSnapshotAlone(t *testing.T) {
 	}
 }
 
+// So two equal answers do not prove that it was the same in between.
+func TestAHandleIsStaleOnlyUntilARestoreBringsItBack(t *testing.T) {
+	w := newPast(t, fsop.LevelNewest)
+	w.other(&fsop.Symlink{Dir: w.at("/d"), Name: "link", Target: "e"})
+	w.other(w.export(fsop.Export{Path: "/", Machines: []string{home + "/32"}}))
+	w.other(w.changeSnapshots(fsop.SnapshotSetCommand{Create: "t"}))
+	stat := &fsop.GetAttr{Object: w.at("/d/link")}
+	expect := func(want fsop.Status) {
+		t.Helper()
+		w.now += 20 * term
+		w.useAs(owner, home, stat)
+		if got := w.useAs(owner, "10.0.0.2", stat).Code(); got != want {
+			t.Errorf("a foreign machine gets %v, want %v", got, want)
+		}
+	}
+	expect(fsop.EACCES)
+	w.run(via+1, &fsop.Op{Machine: home, Args: &fsop.Remove{Dir: w.at("/d"), Name: "link"}}, 0)
+	w.endBatch()
+	expect(fsop.ESTALE)
+	w.other(w.restore("t", "/d"))
+	for range 3 {
+		w.other(new(fsop.Upkeep))
+	}
+	expect(fsop.EACCES)
+}
+
 func TestNobodyGetsTheSightOfAnother(t *testing.T) {
 	w := newPast(t, fsop.LevelNewest)
 	read := &fsop.Read{Object: w.at("/.snapshot/s/d/e/f"), Count: 100}
