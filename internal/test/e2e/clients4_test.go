@@ -43,7 +43,7 @@ func ownMachines(t *testing.T, second kernelclient.Kind) (*cluster, [2]*ownMachi
 		g, binary := machineOf(t, c.Site, kind)
 		machines[i] = &ownMachine{
 			lockClient: &lockClient{Guest: g, t: t, version: 4, mnt: "/mnt/own"}, t: t, c: c, holder: "/mnt",
-			gateway: binary + " gateway --config " + c.config() + " --key /mnt/key",
+			gateway: binary + " gateway --config " + c.config() + " --key /mnt/key --status 127.0.0.1:12080",
 		}
 		machines[i].run(fmt.Sprintf("hostname twin; mkdir /mnt/own; cp %s/gateway-%d/key /mnt/key", c.dir, 101+i))
 		machines[i].startGateway()

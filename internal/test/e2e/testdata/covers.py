@@ -1,9 +1,10 @@
 """covers.py ADDRESS [GATEWAY_PID GATEWAY_COMMAND...]: two machines check each other's locks in the working directory.
 
-The first one has its gateway as arguments, and the second connects to its ADDRESS. Each case takes a
-new file, because one that both have wanted gets no covers for a while.
+The first one has its gateway as arguments, and the second connects to its ADDRESS. A file that both
+have wanted gets no covers for a while, nor does a machine whose cover was in the way. So each case
+takes a new file, and waits until the first machine gets covers.
 """
-import fcntl, os, socket, sqlite3, struct, subprocess, sys, time
+import fcntl, os, socket, sqlite3, struct, subprocess, sys, tempfile, time, urllib.request
 from fcntl import LOCK_EX, LOCK_NB, LOCK_SH, LOCK_UN
 
 first = len(sys.argv) > 2
@@ -29,8 +30,31 @@ def meet():
     assert link.recv(1), "the other machine has failed"
 
 
+def agreements():
+    lines = urllib.request.urlopen("http://127.0.0.1:12080/metrics").read().decode().splitlines()
+    count = dict(line.split() for line in lines if line.startswith(("bfsd_client_calls_started_total", "bfsd_client_reads_total")))
+    return float(count["bfsd_client_calls_started_total"]) - float(count["bfsd_client_reads_total"])
+
+
+def locks_from_memory():
+    with tempfile.NamedTemporaryFile(dir=".") as f:
+        before = agreements()
+        for _ in range(10):
+            fcntl.lockf(f, LOCK_EX)
+            fcntl.lockf(f, LOCK_UN)
+        return agreements() - before < 20
+
+
+def await_covers():
+    deadline = time.monotonic() + 60
+    while not locks_from_memory():
+        assert time.monotonic() < deadline, "the gateway gets no covers"
+        time.sleep(1)
+
+
 def new(name):
     if first:
+        await_covers()
         with open(name, "w") as f:
             f.write("%08d" % 0)
     meet()
@@ -107,6 +131,7 @@ def counter(i):
 
 def database():
     if first:
+        await_covers()
         sqlite3.connect("db").execute("create table t (a)").connection.close()
     meet()
     db = sqlite3.connect("db", timeout=100)
