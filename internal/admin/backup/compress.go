@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
@@ -31,7 +32,11 @@ var compressions = []compression{
 		"gzip", "\x1f\x8b",
 		[]string{".gz", ".tgz"},
 		func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
-		func(w io.Writer) (io.WriteCloser, error) { return gzip.NewWriter(w), nil },
+		func(w io.Writer) (io.WriteCloser, error) {
+			compressing := gzip.NewWriter(w)
+			compressing.ModTime = time.Unix(0, 0) // no date; this package would write the zero time as one in 2042
+			return compressing, nil
+		},
 	},
 	{
 		"zstd", "\x28\xb5\x2f\xfd",
