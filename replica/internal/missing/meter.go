@@ -20,6 +20,8 @@ const (
 	// Until it is measured, a link is taken to need firstCost for a byte, but only for firstBytes.
 	firstCost  = 300
 	firstBytes = 4 << 20
+	// directMost is how many bytes of clients in a row show that they use no carriers.
+	directMost = 16 << 20
 )
 
 // Meter watches the large frames that arrive at a replica. All senders share its link, so a frame's
@@ -27,6 +29,7 @@ const (
 type Meter struct {
 	mu     sync.Mutex
 	total  int64        // bytes
+	direct int64        // of those, from clients since the last ones from a replica
 	frames []frame      // two of each sender at most
 	costs  [][2]float64 // by replica: the nanoseconds for a byte during its last two frames
 }
@@ -58,6 +61,10 @@ func (m *Meter) Arrived(now int64, from wire.Principal, earlier, bytes, size int
 		*f = frame{from: from, size: size, since: f.since, began: now, before: m.total}
 	}
 	f.got, f.last, m.total = earlier+bytes, now, m.total+int64(bytes)
+	m.direct += int64(bytes)
+	if from.Role == wire.RoleReplica {
+		m.direct = 0
+	}
 	timed := m.total - f.before - record // the first record came before the clock started
 	if from.Role != wire.RoleReplica || timed < record/2 {
 		return
@@ -87,7 +94,7 @@ type Inflow struct {
 	From  uint64 // the set of replicas among the senders
 	Slow  bool   // other frames trickle: their senders are faulty, or the link has become slower
 	Trip  int64  // the round trip to the peers; 0: unknown
-	MiB   int64  // the time that the link has lately needed for one, even if nothing is arriving; 0: unknown
+	MiB   int64  // the time that the link has lately needed for one from carriers, even if nothing is arriving; 0: unknown
 }
 
 // Inflow describes the present. TCP may pause for a round trip.
@@ -98,7 +105,9 @@ func (m *Meter) Inflow(now, trip int64) Inflow {
 		return now-f.last > forgotten || f.got == f.size && now-f.last > pause
 	})
 	in, cost := Inflow{Trip: trip}, m.cost()
-	in.MiB = int64(cost * (1 << 20))
+	if m.direct < directMost { // otherwise the cost is that of a few old frames, which may have met a stall
+		in.MiB = int64(cost * (1 << 20))
+	}
 	if cost == 0 && m.total < firstBytes {
 		cost = firstCost
 	}
