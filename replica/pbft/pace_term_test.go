@@ -174,6 +174,16 @@ func TestHonestWaitsEndNoTerm(t *testing.T) {
 			w.handTo(3, wire.NewCarry(0b0111&^(1<<beside), r))
 			w.await(r)
 		},
+		"full links": func(w *bulkWriter) { // each body takes 330 ms
+			w.linksNeed(20_000 * millisecond)
+			first, second := w.make(0, ""), w.make(1, "")
+			w.firstPrimaryIsLate(10 * millisecond)
+			w.request(first, w.all()...)
+			w.runFor(500 * microsecond)
+			w.firstPrimaryIsLate(300 * millisecond)
+			w.request(second, w.all()...)
+			w.await(first, second)
+		},
 		"overtaken predecessors": func(w *bulkWriter) {
 			first := w.make(0, "")
 			second := w.make(1, fmt.Sprintf("after 0 %d ", first.Number))
