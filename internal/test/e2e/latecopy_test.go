@@ -21,9 +21,16 @@ import (
 
 // The primary proposes small requests at once, so no sample shows that it is slow. The limits hold on
 // an idle machine: a backup's own stalls do not count against the primary.
+//
+// Backups also tolerate three times their own answers' time. While cp saturates two cores, that is 50 ms
+// on a fast host and over 150 ms on a slow one. So the shorter delay meets one write at a time.
 func TestAPrimaryThatDelaysALargeCopyIsReplaced(t *testing.T) {
 	tier.Hours(t)
-	for late, most := range map[string]time.Duration{"320ms": 15 * time.Second, "150ms": 20 * time.Second} {
+	const most = 15 * time.Second
+	for late, program := range map[string]string{
+		"320ms": "cp /mnt/source copy",
+		"150ms": "dd if=/mnt/source of=copy bs=1M oflag=direct status=none",
+	} {
 		t.Run(late, func(t *testing.T) {
 			s, dir := harness.NewSite(t), t.TempDir()
 			s.Build.Tag, s.Env = "byzantine", []string{"BFSD_BYZANTINE=0=slow-large:" + late}
@@ -34,7 +41,7 @@ func TestAPrimaryThatDelaysALargeCopyIsReplaced(t *testing.T) {
 			var copying errgroup.Group
 			began := time.Now()
 			copying.Go(func() error {
-				script := fmt.Sprintf("while [ -e %[1]s/go ]; do cp /mnt/source %[1]s/copy; done; cmp /mnt/source %[1]s/copy", mnt)
+				script := fmt.Sprintf("cd %s; while [ -e go ]; do %s; done; cmp /mnt/source copy", mnt, program)
 				_, err := guest.Output(t.Context(), kernelclient.Job{Args: []string{"sh", "-ec", script}})
 				return err
 			})
