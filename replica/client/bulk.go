@@ -156,6 +156,18 @@ func (b *bulk) usual() time.Duration {
 	return time.Duration(float64(b.shortest) * max(1, float64(b.bytes)/float64(b.probeSize)))
 }
 
+// overlapped is usual at the best rate so far. Where latency and not bandwidth sets the time of one
+// request, many take hardly longer. That is too tight for a timeout, but fair for comparing carriers.
+func (b *bulk) overlapped() time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.probeSize == 0 {
+		return 0
+	}
+	rate := max(b.best, float64(b.probeSize)/b.shortest.Seconds())
+	return max(b.shortest, time.Duration(float64(b.bytes)/rate*float64(time.Second)))
+}
+
 // leave ends a large request and, if it completed, updates the estimates.
 func (b *bulk) leave(h *largeRequest, done bool) {
 	b.mu.Lock()

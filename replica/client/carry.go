@@ -72,6 +72,7 @@ func (a *call) carry(r *wire.Request) bool {
 	}
 	m := wire.NewCarry(through&^(1<<id), r)
 	a.only, a.carried, a.usual = wire.ReplicaID(id), true, c.bulk.usual()
+	a.overlapped = c.bulk.overlapped()
 	c.counters.count(&c.counters.Carried)
 	a.sendTo(a.only, m.InPlace())
 	a.sendBeside(r, replicas(^through&(1<<len(c.replicas)-1)))
@@ -107,8 +108,23 @@ func (a *call) endCarrying(brought bool) {
 		if a.lacks == wantResult {
 			took = a.since.Sub(a.ordering) // its replier may be late, too
 		}
-		late := a.ownDelay(took-a.usual, a.ordering.Add(took))
-		c.carriers.Took(int(a.only), int64(late), int64(noticeable+(patience-1)*a.usual), c.now())
+		a.judgeCarrier(took)
 	}
 	c.carriers.Done(int(a.only), len(a.Op))
+}
+
+// judgeCarrier notes how late the carrier was. In a chain, a late request hides the delays of those
+// behind it. They count as punctual, but not for the carrier that has held them up: most of its
+// requests would then look punctual, however late they all are.
+func (a *call) judgeCarrier(took time.Duration) {
+	c, carrier := a.client, int64(a.only)
+	tolerated := noticeable + (patience-1)*a.overlapped
+	late := a.ownDelay(took-a.overlapped, a.ordering.Add(took))
+	switch {
+	case late > tolerated:
+		c.lateCarrier.Store(carrier)
+	case took-a.overlapped > tolerated && c.lateCarrier.Load() == carrier:
+		return
+	}
+	c.carriers.Took(int(carrier), int64(late), int64(tolerated), c.now())
 }
