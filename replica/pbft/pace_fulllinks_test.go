@@ -100,6 +100,12 @@ func TestFullLinksKeepAFaultyPrimaryBriefly(t *testing.T) {
 			s.delay(never, func(e envelope) bool { return e.proposes() && e.fromPrimary() })
 			replaced(s, (500+32*20*3/4)*millisecond)
 		},
+		"the links are fast again": func(s *scene) {
+			s.fillLinks(1000*millisecond, 10)
+			s.linksNeed(10 * millisecond)
+			s.delay(never, func(e envelope) bool { return e.proposes() && e.fromPrimary() })
+			replaced(s, 3*500*millisecond)
+		},
 		"it says nothing": func(s *scene) {
 			s.fillLinks(100*millisecond, 10)
 			s.delay(never, envelope.fromPrimary)
