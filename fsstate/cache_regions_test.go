@@ -40,7 +40,7 @@ func TestACacheKeepsToExportsOfSubdirectories(t *testing.T) {
 			}
 			add(h.Ino, []fsop.Export{{ReadOnly: true}, {Machines: []string{"11.0.0.0/24"}}, {FrontEnds: []fsop.FrontEnd{101}}, {Squash: fsop.SquashAll}}[i])
 		}
-		if s := c.fs.admin.StorePolicy(fsop.Policy{Exports: exports}); s != fsop.OK {
+		if s := c.fs.admin.StorePolicy(fsop.Policy{Exports: exports}, nil); s != fsop.OK {
 			t.Fatal(s, exports)
 		}
 		c.fs.Effects(true)
@@ -71,7 +71,7 @@ func TestACacheForgetsTheExportOfAFileThatLosesAName(t *testing.T) {
 	must[*fsop.LinkResult](w, superuser, &fsop.Link{Object: file, Dir: closed, Name: "file"})
 	must[*fsop.LinkResult](w, superuser, &fsop.Link{Object: file, Dir: closed, Name: "third"})
 	exports := []fsop.Export{{Path: "/open", Dir: open.Ino}, {Path: "/closed", Dir: closed.Ino, FrontEnds: []fsop.FrontEnd{fsop.NoFrontEnd}}}
-	if s := w.fs.admin.StorePolicy(fsop.Policy{Exports: exports}); s != fsop.OK {
+	if s := w.fs.admin.StorePolicy(fsop.Policy{Exports: exports}, nil); s != fsop.OK {
 		t.Fatal(s)
 	}
 	c, fill, stat := NewCache(), &fsop.Fill{Object: file, Begin: true}, &fsop.Op{Args: &fsop.GetAttr{Object: file}}
@@ -93,7 +93,7 @@ func TestAFillShowsNoNameInADirectoryThatNobodyMaySearch(t *testing.T) {
 	w := newWorld(t, Config{FeatureLevel: fsop.LevelNewest})
 	dir := w.mkdir(superuser, w.root(), "secret", 0o700)
 	w.create(superuser, dir, "file", 0o644)
-	if s := w.fs.admin.StorePolicy(fsop.Policy{Exports: []fsop.Export{{Path: "/", Dir: layout.RootIno, Squash: fsop.SquashRoot, AnonUID: 9, AnonGID: 9}}}); s != fsop.OK {
+	if s := w.fs.admin.StorePolicy(fsop.Policy{Exports: []fsop.Export{{Path: "/", Dir: layout.RootIno, Squash: fsop.SquashRoot, AnonUID: 9, AnonGID: 9}}}, nil); s != fsop.OK {
 		t.Fatal(s)
 	}
 	facts := func(name string) string {

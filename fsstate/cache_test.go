@@ -188,7 +188,7 @@ func TestACacheKeepsToTheExports(t *testing.T) {
 				{{Path: "/", FrontEnds: []fsop.FrontEnd{101}}},
 			} {
 				export[0].Dir = layout.RootIno
-				if s := c.fs.admin.StorePolicy(fsop.Policy{Exports: export}); s != fsop.OK {
+				if s := c.fs.admin.StorePolicy(fsop.Policy{Exports: export}, nil); s != fsop.OK {
 					t.Fatal(s)
 				}
 				c.cache = NewCache()

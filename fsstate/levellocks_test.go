@@ -250,7 +250,7 @@ func TestLocksInAnExportThatWasWithdrawn(t *testing.T) {
 	want(fsop.EAGAIN, 1, "10.0.0.3", lock("10.0.0.3"))
 	if s := w.fs.admin.StorePolicy(fsop.Policy{Version: 2, Exports: []fsop.Export{
 		{Path: "/", Dir: layout.RootIno, Machines: []string{"10.0.0.2/32"}, FrontEnds: []fsop.FrontEnd{1}},
-	}}); s != fsop.OK {
+	}}, nil); s != fsop.OK {
 		t.Fatal(s)
 	}
 	want(fsop.EACCES, 1, "10.0.0.1", lock("10.0.0.1"))

@@ -127,6 +127,11 @@ func CutPath(path string) (name, rest string) {
 	return name, rest
 }
 
+// IsBelow reports whether a clean, absolute path is top, or goes through it.
+func IsBelow(path, top string) bool {
+	return path == top || strings.HasPrefix(path, strings.TrimSuffix(top, "/")+"/")
+}
+
 // IsDot reports whether a name is "." or "..".
 func IsDot(name string) bool { return name == "." || name == ".." }
 

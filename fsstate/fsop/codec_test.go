@@ -66,6 +66,7 @@ func sampleOps() []*Op {
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
 		&Uncover{Ino: 2, Cover: 3, Owner: LockOwner{Client: LockClient{Name: "nfs4/a"}, SVID: 4}, Locks: []CoveredLock{{LockRange{1, 2}, true}}},
 		&PauseCovers{Ino: 2},
+		&GetSeals{}, &FindSeal{Target{h, "name"}},
 		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreCommand{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
 		&ListNames{Snapshot: "monday", Ino: 2, Slot: 3}, &WeighSnapshots{Cursor{2, 3, 4}},
@@ -183,6 +184,8 @@ func sampleResults() map[Kind]Result {
 	samples[KindSetHeld], samples[KindFindQuota] = &SetHeldResult{Head{ENOTSYNC}}, &FindQuotaResult{Head{}, 2}
 	samples[KindRenewHandles], samples[KindCheckHandles] = &RenewHandlesResult{Head{ENOTSYNC}}, &CheckHandlesResult{Head{}, true}
 	samples[KindListRestoreNotes] = &ListRestoreNotesResult{Head{}, []RestoreNote{{RestoreKept, FileRef{2, TypeRegular, 1}}}, 3}
+	samples[KindGetSeals] = &GetSealsResult{Head{}, 3, []Seal{{"/a", 2, Second, Day}}, []string{"/a"}}
+	samples[KindFindSeal] = &FindSealResult{Head{}, "/a", Day}
 	samples[KindSurveyQuotas] = &SurveyQuotasResult{Head{}, 3, 4, 5, true, 1, []DirAccount{{DirUse{Ino: 2, Bytes: 4096}, 8192, true}}, []DirParent{{2, 1}}, 3}
 	samples[KindListLocks] = &ListLocksResult{Head{}, []LockInfo{{2, 3, 4, true, true, true, 100, "gateway-100", "127.0.0.1"}}, [2]uint64{1, 2}}
 	samples[KindGetACL] = &GetACLResult{Attr: attr, ACLs: ACLs{minimalACL, sampleACL}}

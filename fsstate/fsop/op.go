@@ -91,6 +91,8 @@ const (
 	KindListRestoreNotes
 	KindUncover
 	KindPauseCovers
+	KindGetSeals
+	KindFindSeal
 	KindEnd
 )
 

@@ -190,4 +190,11 @@ var operations = [KindEnd]operation{
 	// Uncover names no objects: a gateway must be able to end its cover after the export was closed.
 	KindUncover:     from(LevelCovers, describe[Uncover, LockResult]("Uncover", changesLocks, nil, (*Uncover).check)),
 	KindPauseCovers: from(LevelCovers, describe[PauseCovers, LockResult]("PauseCovers", changesLocks, nil, nil)),
+
+	KindGetSeals: from(LevelSeals, describe[GetSeals, GetSealsResult]("GetSeals", changesNothing, nil, nil)),
+	KindFindSeal: from(LevelSeals, describe[FindSeal, FindSealResult]("FindSeal", changesNothing,
+		func(a *FindSeal) objects { return objects{&a.Target.Object} },
+		func(a *FindSeal) *OpError {
+			return atMost(NameMax, ENAMETOOLONG, "name of %d bytes", len(a.Target.Name))
+		})),
 }

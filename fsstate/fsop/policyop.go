@@ -12,6 +12,7 @@ type SetPolicy struct {
 type PolicyCommand struct {
 	Replaces uint64   // the Policy.Version before
 	Exports  []Export // only their Path counts, not their Dir
+	Seals    *[]Seal  // likewise; nil: they stay as they are
 }
 
 // PolicyCommandDomain precedes the command in the signed message, so that the signature is valid for
@@ -25,7 +26,14 @@ func EncodePolicyCommand(o *PolicyCommand) ([]byte, error) {
 	if _, err := CheckPolicy(&p); err != nil {
 		return nil, refuse(EINVAL, "export policy: %v", err)
 	}
-	b := AppendValue(nil, o)
+	var b []byte
+	if o.Seals == nil { // as every level knows it
+		b = AppendValue(nil, &Policy{Version: o.Replaces, Exports: o.Exports})
+	} else if err := CheckSeals(*o.Seals); err != nil {
+		return nil, refuse(EINVAL, "export policy: %v", err)
+	} else {
+		b = AppendValue(nil, o)
+	}
 	if len(b) > PolicySizeMax {
 		return nil, refuse(EFBIG, "export policy of %d bytes, %d at most", len(b), PolicySizeMax)
 	}
@@ -33,11 +41,12 @@ func EncodePolicyCommand(o *PolicyCommand) ([]byte, error) {
 }
 
 // SetPolicyResult answers SetPolicy: EPERM if no operator signed the command, ENOTSYNC if it does not
-// replace the version in force. Version is always the one in force.
+// replace the version in force. Seals fail with ENOTEMPTY if one would begin on a directory with
+// files, and with EDEADLK while a restore runs. Version is always the one in force.
 type SetPolicyResult struct {
 	Head
 	Version uint64
-	Failed  string // the path of the export that caused ENOENT, ENOTDIR or EACCES
+	Failed  string // the path of the export that caused ENOENT, ENOTDIR, EACCES or ENOTEMPTY
 }
 
 // GetPolicy reads the export policy.

@@ -8,6 +8,7 @@ import (
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
+	"bfsd/fsstate/internal/restore"
 )
 
 // SetPolicy executes fsop.SetPolicy.
@@ -31,15 +32,45 @@ func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
 		r.Status = fsop.EINVAL
 		return r
 	}
-	if r.Failed, r.Status = t.FindAndStore(p); r.Status == fsop.OK {
+	seals := t.Files.View().Seals()
+	if o.Seals != nil && t.Files.State.FeatureLevel >= fsop.LevelSeals {
+		seals = *o.Seals
+		r.Failed, r.Status = t.findSeals(seals)
+	}
+	if r.Status == fsop.OK {
+		r.Failed, r.Status = t.findAndStore(p, seals)
+	}
+	if r.Status == fsop.OK {
 		r.Version = p.Version
 	}
 	return r
 }
 
+// findSeals finds the directories of new seals, and checks that they may be put in force.
+func (t *Tables) findSeals(seals []fsop.Seal) (failed string, s fsop.Status) {
+	v := t.Files.View()
+	if fsop.CheckSeals(seals) != nil {
+		return "", fsop.EINVAL
+	}
+	if layer, _ := restore.Running(v); layer != 0 { // its paths were checked against the present seals
+		return "", fsop.EDEADLK
+	}
+	for i := range seals {
+		seals[i].Dir, s = v.DirectoryAt(seals[i].Path)
+		if s != fsop.OK {
+			return seals[i].Path, s
+		}
+	}
+	return export.MayBegin(v, seals)
+}
+
 // FindAndStore finds the directories of a policy, and puts it in force. It returns the path that it
-// did not find.
+// did not find. The seals stay.
 func (t *Tables) FindAndStore(p fsop.Policy) (failed string, s fsop.Status) {
+	return t.findAndStore(p, t.Files.View().Seals())
+}
+
+func (t *Tables) findAndStore(p fsop.Policy, seals []fsop.Seal) (failed string, s fsop.Status) {
 	for i := range p.Exports {
 		e := &p.Exports[i]
 		if e.Dir, s = t.Files.View().DirectoryAt(e.Path); s != fsop.OK {
@@ -47,12 +78,12 @@ func (t *Tables) FindAndStore(p fsop.Policy) (failed string, s fsop.Status) {
 		}
 	}
 	t.Files.PreservePolicy()
-	return "", t.StorePolicy(p)
+	return "", t.StorePolicy(p, seals)
 }
 
 // StorePolicy puts a policy in force and into the tree.
-func (t *Tables) StorePolicy(p fsop.Policy) fsop.Status {
-	u, s := export.Store(&t.Exports, t.Files.View(), p)
+func (t *Tables) StorePolicy(p fsop.Policy, seals []fsop.Seal) fsop.Status {
+	u, s := export.Store(&t.Exports, t.Files.View(), p, seals)
 	if s == fsop.OK {
 		t.Files.UsePolicy(u)
 	}
@@ -79,7 +110,7 @@ func (t *Tables) Export(exports []fsop.Export) {
 		}
 		e.Dir = at.Ino
 	}
-	if s := t.StorePolicy(p); s != fsop.OK {
+	if s := t.StorePolicy(p, nil); s != fsop.OK {
 		panic(fmt.Sprintf("fsstate: store %d exports that EncodePolicyCommand should have refused: status %d", len(exports), s))
 	}
 }

@@ -81,7 +81,7 @@ func Of(v inodes.View, who Caller, args fsop.Args) (*fsop.Export, fsop.Status) {
 // exports before the policy was set. Callers that may not see the names learn nothing about them
 // here.
 func admitNames(v inodes.View, c *fsop.Cred, args fsop.Args) fsop.Status {
-	if v.State.Policy.WholeTree() {
+	if v.State.Policy.WholeTree() && len(v.Seals()) == 0 {
 		return fsop.OK
 	}
 	switch a := args.(type) {

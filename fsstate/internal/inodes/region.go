@@ -14,6 +14,7 @@ type Policy struct {
 	Regions  map[uint64][]int // directory → its exports, in order
 	Networks [][]netip.Prefix // of each export
 	Ways     map[uint64]bool  // the exported directories and those above them (see waysTo)
+	Seals    []fsop.Seal      // only of the policy in force (seal.go)
 }
 
 // defaultExport is the only export if there is no policy.
@@ -110,15 +111,19 @@ func (p *Policy) WholeTree() bool { return len(p.Regions) == 1 && p.Regions[layo
 func (v View) waysTo(exports []fsop.Export) map[uint64]bool {
 	ways := make(map[uint64]bool)
 	for i := range exports {
-		var at Inode
-		for ino := exports[i].Dir; !ways[ino]; ino = at.Parent {
-			ways[ino] = true
-			if !v.Inode(ino, &at) {
-				break
-			}
-		}
+		v.addWay(ways, exports[i].Dir)
 	}
 	return ways
+}
+
+func (v View) addWay(ways map[uint64]bool, dir uint64) {
+	var at Inode
+	for ino := dir; !ways[ino]; ino = at.Parent {
+		ways[ino] = true
+		if !v.Inode(ino, &at) {
+			break
+		}
+	}
 }
 
 // Renumbered returns a copy of a policy for another cluster. called is as for Refound.

@@ -25,6 +25,10 @@ func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreCommand, r *fsop.
 		r.Status, r.Failed = fsop.EINVAL, fsop.Clipped(o.Path)
 		return 0
 	}
+	if sealed := sealTouched(v, o); sealed != "" {
+		r.Status, r.Failed = fsop.EROFS, sealed
+		return 0
+	}
 	n, tried, s := v.Of(l).Follow(o.Path)
 	if s != fsop.OK {
 		job, _ := load(v)
@@ -51,6 +55,27 @@ func checkPaths(v inodes.View, l *inodes.Layer, o *fsop.RestoreCommand, r *fsop.
 		r.Status, r.Failed = fsop.EXDEV, left
 	}
 	return n.Ino
+}
+
+// sealTouched returns the path of a write-once directory in which a restore could change files; ""
+// if there is none. A copy at another path only adds files.
+func sealTouched(v inodes.View, o *fsop.RestoreCommand) string {
+	if o.To != "" {
+		return ""
+	}
+	var nearest *fsop.Seal
+	for _, s := range v.Seals() {
+		if s.Protects() && isBelow(s.Path, o.Path) {
+			return s.Path
+		}
+		if isBelow(o.Path, s.Path) && (nearest == nil || len(s.Path) > len(nearest.Path)) {
+			nearest = &s
+		}
+	}
+	if nearest.Protects() {
+		return nearest.Path
+	}
+	return ""
 }
 
 // exportLeft returns the path of an export whose files a restore would put into another; "" if

@@ -315,7 +315,7 @@ const linkedDone = 1 << 63
 // bringBack gives a directory a name for an old inode, and reads the live one into n. It reports
 // whether there was space.
 func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, n *inodes.Inode) bool {
-	now, linked := j.State.WallTime(), j.findLinked(dir, old, n)
+	now, linked := j.State.WallTime(), j.findLinked(dir, old, n) && j.sameSeal(dir, n)
 	wanted := inodes.Need{Live: inodes.EntryCharge(name)}
 	if !linked {
 		wanted.Inodes, wanted.Used, wanted.Live = 1, old.Lists.Size(), wanted.Live+old.Lists.Size()
@@ -344,6 +344,17 @@ func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, 
 	j.job.Progress.Restored++
 	j.budget -= inodes.CostOfChange
 	return true
+}
+
+// sameSeal reports whether a directory and a file are under one seal, or under none. No link may
+// cross the border of a seal (inodes/seal.go).
+func (j *restoring) sameSeal(dir, n *inodes.Inode) bool {
+	v := j.View()
+	if len(v.Seals()) == 0 {
+		return true
+	}
+	j.budget -= inodes.RegionDepthMax / inodes.CostOfChange
+	return v.SealOf(dir) == v.SealOf(n)
 }
 
 // findLinked reads the live inode that stands for a hard-linked old one into n, and reports whether

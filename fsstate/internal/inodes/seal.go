@@ -1,0 +1,81 @@
+package inodes
+
+import (
+	"maps"
+	"slices"
+
+	"bfsd/fsstate/fsop"
+	"bfsd/fsstate/internal/layout"
+)
+
+// Invariant: if a file has a name at or below a Seal's directory, then all its names are below the
+// highest such directory. That directory held no file when it got its seal, and neither a link nor
+// a rename crosses the border of a seal. So any one name tells whether a file is sealed.
+
+// WithSeals returns a policy with seals whose Dirs are set. Their directories stay in place, as
+// exported ones do.
+func (p *Policy) WithSeals(seals []fsop.Seal, v View) *Policy {
+	u := *p
+	u.Seals, u.Ways = seals, maps.Clone(p.Ways)
+	for _, s := range seals {
+		v.addWay(u.Ways, s.Dir)
+	}
+	return &u
+}
+
+// Seals returns those in force. They must not be changed.
+func (v View) Seals() []fsop.Seal {
+	if v.State.Policy == nil {
+		return nil
+	}
+	return v.State.Policy.Seals
+}
+
+// SealOf returns the seal that decides about an inode; nil if there is none. As with an export, it
+// reaches RegionDepthMax directories down.
+func (v View) SealOf(n *Inode) *fsop.Seal {
+	seals := v.Seals()
+	if len(seals) == 0 {
+		return nil
+	}
+	at := Inode{Parent: n.Ino}
+	if n.Type != fsop.TypeDirectory {
+		at.Parent = v.FirstParent(n)
+	}
+	for range RegionDepthMax {
+		dir := at.Parent
+		if i := slices.IndexFunc(seals, func(s fsop.Seal) bool { return s.Dir == dir }); i >= 0 {
+			return &seals[i]
+		}
+		if dir == layout.RootIno || !v.Inode(dir, &at) {
+			break
+		}
+	}
+	return nil
+}
+
+// SealedBy returns the seal that holds a file at the time of the last change; nil if none does.
+func (v View) SealedBy(n *Inode) *fsop.Seal {
+	now := v.State.WallTime()
+	holds := func(s fsop.Seal) bool { return s.Holds(n.Ctime, now) }
+	if n.Type == fsop.TypeDirectory || n.Removed || !slices.ContainsFunc(v.Seals(), holds) { // files in use need no walk
+		return nil
+	}
+	if s := v.SealOf(n); s.Holds(n.Ctime, now) {
+		return s
+	}
+	return nil
+}
+
+// GetSeals answers fsop.GetSeals.
+func (v View) GetSeals() *fsop.GetSealsResult {
+	r := &fsop.GetSealsResult{Version: v.Policy().Version, Seals: v.Seals()}
+	for _, s := range r.Seals {
+		quota, _ := v.quotaAt(s.Path)
+		limited := len(quota) > 0 && quota[0].MaxBytes > 0
+		if s.Protects() && !limited {
+			r.Unlimited = append(r.Unlimited, s.Path)
+		}
+	}
+	return r
+}
