@@ -66,6 +66,7 @@ func sampleOps() []*Op {
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
 		&Uncover{Ino: 2, Cover: 3, Owner: LockOwner{Client: LockClient{Name: "nfs4/a"}, SVID: 4}, Locks: []CoveredLock{{LockRange{1, 2}, true}}},
 		&PauseCovers{Ino: 2},
+		&DiffPath{"a", "b", "/c", []Pair{{2, 3, 4}}},
 		&GetSeals{}, &FindSeal{Target{h, "name"}},
 		&CommandSnapshots{Command: EncodeSnapshotCommand(&SnapshotCommand{Replaces: 3, Restore: &RestoreCommand{"monday", "/a", "/b", "undo", false}}), Signature: []byte("signature")},
 		&DescribeSnapshots{}, &DiffSnapshots{From: "monday", To: "friday", Cursor: Cursor{Ino: 2, Slot: 3}},
@@ -183,6 +184,7 @@ func sampleResults() map[Kind]Result {
 	samples[KindListDirQuotas] = &ListDirQuotasResult{Head{}, 3, 4, 5, []DirUse{{2, DirQuota{"/a", 1, 2, 3, 4}, 1, 2, 4096, 1}}, 3}
 	samples[KindSetHeld], samples[KindFindQuota] = &SetHeldResult{Head{ENOTSYNC}}, &FindQuotaResult{Head{}, 2}
 	samples[KindRenewHandles], samples[KindCheckHandles] = &RenewHandlesResult{Head{ENOTSYNC}}, &CheckHandlesResult{Head{}, true}
+	samples[KindDiffPath] = &DiffPathResult{Before: FileRef{2, TypeRegular, 1}, Pairs: []PairDiff{{[]ChangedFile{{Contents: true}}, []ChangedName{{Name: "a"}}, 3}}}
 	samples[KindListRestoreNotes] = &ListRestoreNotesResult{Head{}, []RestoreNote{{RestoreKept, FileRef{2, TypeRegular, 1}}}, 3}
 	samples[KindGetSeals] = &GetSealsResult{Head{}, 3, []Seal{{"/a", 2, Second, Day}}, []string{"/a"}}
 	samples[KindFindSeal] = &FindSealResult{Head{}, "/a", Day}

@@ -93,6 +93,7 @@ const (
 	KindPauseCovers
 	KindGetSeals
 	KindFindSeal
+	KindDiffPath
 	KindEnd
 )
 

@@ -187,6 +187,8 @@ var operations = [KindEnd]operation{
 
 	KindListRestoreNotes: from(LevelToday, describe[ListRestoreNotes, ListRestoreNotesResult]("ListRestoreNotes", changesNothing, nil, nil)),
 
+	KindDiffPath: from(LevelEvidence, describe[DiffPath, DiffPathResult]("DiffPath", changesNothing, nil, (*DiffPath).check)),
+
 	// Uncover names no objects: a gateway must be able to end its cover after the export was closed.
 	KindUncover:     from(LevelCovers, describe[Uncover, LockResult]("Uncover", changesLocks, nil, (*Uncover).check)),
 	KindPauseCovers: from(LevelCovers, describe[PauseCovers, LockResult]("PauseCovers", changesLocks, nil, nil)),

@@ -1,8 +1,8 @@
 package fsop
 
 // DiffSnapshots reads a bounded part of what has changed between two snapshots, by inode number. It
-// looks only at the inodes that have a version in between, or are new. It is for operators, who
-// find the paths with ListNames.
+// looks only at the inodes that have a version in between, or are new. It is for operators and
+// backups, who find the paths with ListNames.
 type DiffSnapshots struct {
 	From   string
 	To     string // a later one; "": the live files
@@ -46,7 +46,7 @@ type FileRef struct {
 }
 
 // ListNames reads a bounded part of a directory's entries, or of the directories in which a
-// hard-linked file has names. It is for operators.
+// hard-linked file has names. It is for operators and backups.
 type ListNames struct {
 	Snapshot string // "": the live files
 	Ino      uint64

@@ -1,7 +1,7 @@
 // Package diff answers the operators' questions about snapshots: what has changed between two
-// (diff.go), how much space deleting some would free (weigh.go), and whose files take the space
-// (usage.go). It changes nothing. Each answer is a bounded part with a cursor, and
-// internal/client/snapshots puts the parts together.
+// (diff.go) or at one path (path.go), how much space deleting some would free (weigh.go), and whose
+// files take the space (usage.go). It changes nothing. Each answer is a bounded part with a cursor,
+// and internal/client/snapshots puts the parts together.
 package diff
 
 import (
@@ -22,33 +22,45 @@ func side(v inodes.View, name string) (inodes.View, bool) {
 	return v.Of(l), l != nil || name == ""
 }
 
-// differ is a DiffSnapshots in progress.
+// differ is a DiffSnapshots or DiffPath in progress.
 type differ struct {
 	from, to inodes.View
 	r        *fsop.DiffSnapshotsResult
 	budget   int
 }
 
-// Snapshots answers fsop.DiffSnapshots.
-func Snapshots(v inodes.View, a *fsop.DiffSnapshots) *fsop.DiffSnapshotsResult {
-	from, _ := side(v, a.From)
-	to, ok := side(v, a.To)
+func newDiffer(v inodes.View, earlier, later string) (*differ, fsop.Status) {
+	from, _ := side(v, earlier)
+	to, ok := side(v, later)
 	switch {
 	case from.Past == nil || !ok:
-		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: fsop.ENOENT}}
-	case to.Past != nil && to.Past.ID < from.Past.ID, a.Cursor.Ino > fsop.InoLast, a.Cursor.Slot > layout.SlotEntryMax:
-		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: fsop.EINVAL}}
+		return nil, fsop.ENOENT
+	case to.Past != nil && to.Past.ID < from.Past.ID:
+		return nil, fsop.EINVAL
 	}
-	d := differ{from, to, &fsop.DiffSnapshotsResult{Cursor: a.Cursor}, inspectedMax}
+	d := &differ{from: from, to: to, budget: inspectedMax}
 	if v.State.FeatureLevel >= fsop.LevelReach {
 		d.budget /= 4
 	}
+	return d, fsop.OK
+}
+
+// Snapshots answers fsop.DiffSnapshots.
+func Snapshots(v inodes.View, a *fsop.DiffSnapshots) *fsop.DiffSnapshotsResult {
+	d, s := newDiffer(v, a.From, a.To)
+	if s == fsop.OK && (a.Cursor.Ino > fsop.InoLast || a.Cursor.Slot > layout.SlotEntryMax) {
+		s = fsop.EINVAL
+	}
+	if s != fsop.OK {
+		return &fsop.DiffSnapshotsResult{Head: fsop.Head{Status: s}}
+	}
+	d.r = &fsop.DiffSnapshotsResult{Cursor: a.Cursor}
 	for at := &d.r.Cursor; d.budget > 0 && !d.r.Done; d.budget-- {
 		if at.Slot == 0 {
 			at.Ino, at.Slot = d.nextInode(at.Ino), layout.SlotPage
 			d.r.Done = at.Ino > fsop.InoLast
 		} else {
-			v.ReadAhead(at.Ino, from.Past.ID, true, func() []uint64 { return v.InLayer(from.Past.ID, at.Ino) })
+			v.ReadAhead(at.Ino, d.from.Past.ID, true, func() []uint64 { return v.InLayer(d.from.Past.ID, at.Ino) })
 			at.Slot = d.compare(at.Ino, at.Slot)
 		}
 	}
@@ -74,8 +86,8 @@ func (d *differ) compare(ino, slot uint64) uint64 {
 	changed := fsop.ChangedFile{File: fsop.FileRef{Ino: ino, Type: b.Type, Parent: b.Parent}}
 	switch {
 	case before && a.Type == fsop.TypeDirectory || after && b.Type == fsop.TypeDirectory:
-		if slot < layout.SlotEntry && before && after && (!a.SameRights(&b) || !d.sameXattrs(&a, &b)) {
-			d.r.Files = append(d.r.Files, changed)
+		if slot < layout.SlotEntry && before && after {
+			d.compareDirectories(&a, &b)
 		}
 		return d.compareEntries(ino, max(slot, layout.SlotEntry))
 	case !before || !after:
@@ -91,6 +103,13 @@ func (d *differ) compare(ino, slot uint64) uint64 {
 		d.r.Files = append(d.r.Files, changed)
 	}
 	return 0
+}
+
+// compareDirectories compares a directory with itself, apart from its entries and times.
+func (d *differ) compareDirectories(a, b *inodes.Inode) {
+	if !a.SameRights(b) || !d.sameXattrs(a, b) {
+		d.r.Files = append(d.r.Files, fsop.ChangedFile{File: fsop.FileRef{Ino: b.Ino, Type: b.Type, Parent: b.Parent}})
+	}
 }
 
 func (d *differ) sameXattrs(a, b *inodes.Inode) bool {
@@ -114,17 +133,26 @@ func (d *differ) comparePages(ino, from, end uint64) (next uint64, differs bool)
 	return next, false
 }
 
+// entriesMax returns how many entries the budget has room for.
+func (d *differ) entriesMax() int { return max(0, d.budget)/2 + 1 }
+
 func (d *differ) compareEntries(dir, from uint64) (next uint64) {
-	slots, next := d.from.Suspects(dir, d.to.Past, from, layout.SlotEntryMax+1, max(0, d.budget)/2+1)
-	for _, v := range [...]inodes.View{d.from, d.to} {
-		v.Each(len(slots), func(i int) { entryAt(v, dir, slots[i]) })
-	}
+	slots, next := d.from.Suspects(dir, d.to.Past, from, layout.SlotEntryMax+1, d.entriesMax())
+	d.compareSlots(fsop.Pair{Before: dir, After: dir}, slots, func(fsop.FileRef) bool { return false })
+	return next & layout.SlotEntryMax
+}
+
+// compareSlots lists the entries of two directories that differ, and of the others those that it is told to.
+func (d *differ) compareSlots(dirs fsop.Pair, slots []uint64, lists func(fsop.FileRef) bool) {
+	d.from.Each(len(slots), func(i int) { entryAt(d.from, dirs.Before, slots[i]) })
+	d.to.Each(len(slots), func(i int) { entryAt(d.to, dirs.After, slots[i]) })
+	dir := dirs.After
 	for _, lo := range slots {
 		d.budget -= 2
-		oldName, before := entryAt(d.from, dir, lo)
-		name, after := entryAt(d.to, dir, lo)
+		oldName, before := entryAt(d.from, dirs.Before, lo)
+		name, after := entryAt(d.to, dirs.After, lo)
 		switch {
-		case oldName == name && before.Ino == after.Ino:
+		case oldName == name && before.Ino == after.Ino && (after.Ino == 0 || !lists(after)):
 		case before.Ino == 0:
 			d.r.Names = append(d.r.Names, fsop.ChangedName{Dir: dir, Name: name, Before: before, After: after})
 		case after.Ino == 0 || oldName == name:
@@ -133,7 +161,6 @@ func (d *differ) compareEntries(dir, from uint64) (next uint64) {
 			d.r.Names = append(d.r.Names, fsop.ChangedName{Dir: dir, Name: oldName, Before: before, After: fsop.FileRef{}}, fsop.ChangedName{Dir: dir, Name: name, Before: fsop.FileRef{}, After: after})
 		}
 	}
-	return next & layout.SlotEntryMax
 }
 
 // entryAt returns the entry of a directory at a slot; the zero values if there is none.

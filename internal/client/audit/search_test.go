@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"bfsd/fsstate"
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/test/tier"
 )
@@ -149,6 +150,20 @@ func TestAGatewayCannotReadTheAuditLog(t *testing.T) {
 		for via, want := range map[fsop.FrontEnd]fsop.Status{desk: fsop.EPERM, 999: fsop.EACCES, backup: fsop.OK, operator: fsop.OK} {
 			if got := s.send(via, 0, a).Code(); got != want || early.send(via, 0, a).Code() != fsop.EAGAIN {
 				t.Errorf("%v of client %d: status %d, want %d, and none before the settings", a.Kind(), via, got, want)
+			}
+		}
+	}
+}
+
+func TestABackupKeyComparesSnapshotsButAGatewayDoesNot(t *testing.T) {
+	for level, ofBackup := range map[fsop.FeatureLevel]fsop.Status{fsop.LevelEvidence - 1: fsop.EPERM, fsop.LevelEvidence: fsop.OK} {
+		s := newSiteOf(t, fsstate.New(fsstate.Config{FeatureLevel: level, Replicas: 1, Keys: judge{}}))
+		s.must(s.snapshot("s"))
+		for _, a := range []fsop.Args{&fsop.DiffSnapshots{From: "s"}, &fsop.ListNames{Ino: root}, &fsop.DiffPath{From: "s"}} {
+			for via, want := range map[fsop.FrontEnd]fsop.Status{desk: fsop.EPERM, backup: ofBackup, operator: fsop.OK} {
+				if got := s.send(via, 0, a).Code(); got != want && fsop.InForce(level, &fsop.Op{Args: a}) {
+					t.Errorf("level %d: %v of client %d: status %d, want %d", level, a.Kind(), via, got, want)
+				}
 			}
 		}
 	}
