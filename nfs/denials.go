@@ -26,5 +26,6 @@ func (c *call) explainFailure(args fsop.Args, status fsop.Status) {
 	if object == nil || c.proc == mountProc { // MNT explains its path, after all its steps
 		return
 	}
-	c.s.explainer.Object(c.ctx, c.rpc, explain.Failure{Object: *object, Status: status, Lookup: args.Kind() == fsop.KindLookup})
+	failure := explain.Failure{Object: *object, Status: status, Lookup: args.Kind() == fsop.KindLookup, Targets: fsop.TargetsOf(args)}
+	c.s.explainer.Object(c.ctx, c.rpc, failure)
 }

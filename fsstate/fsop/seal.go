@@ -67,9 +67,12 @@ type Target struct {
 	Name   string
 }
 
-// TargetsOf returns the existing objects whose ctime a change to files may alter, apart from the
+// TargetsOf returns the existing objects whose ctime an operation may alter, apart from the
 // directories that get or lose a name. An unused Target is zero.
 func TargetsOf(args Args) [2]Target {
+	if !WritesFiles(args) {
+		return [2]Target{}
+	}
 	switch a := args.(type) {
 	case *Create:
 		if a.How == Unchecked && a.Set.Size != nil {

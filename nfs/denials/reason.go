@@ -16,11 +16,12 @@ const (
 	TLS                       // the call came in clear text, or the handshake failed
 	Version                   // the NFS version is not served
 	AuthFlavor                // the credential is neither AUTH_SYS nor AUTH_NONE
+	Sealed                    // the file is sealed in a write-once export
 	ReasonEnd                 // the number of reasons
 )
 
 var reasonNames = [ReasonEnd]string{
-	"machines", "front_ends", "no_export", "read_only", "squash", "port", "local_user", "certificate", "tls", "version", "auth_flavor",
+	"machines", "front_ends", "no_export", "read_only", "squash", "port", "local_user", "certificate", "tls", "version", "auth_flavor", "sealed",
 }
 
 // String returns the reason's name in the log and in metrics.

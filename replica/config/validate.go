@@ -59,6 +59,7 @@ func (c *Cluster) Validate() error {
 	c.validateClients(v)
 	c.validateKeys(v)
 	c.validateExports(v, c.Exports)
+	refuseWriteOnce(v, c.Exports)
 	return v.err()
 }
 

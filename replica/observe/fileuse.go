@@ -25,6 +25,9 @@ type FileUse struct {
 	UnboundedDirs  uint64 `json:"unbounded_dirs,omitempty"`   // whose limits of bytes let one directory take all inodes
 	UnguardedDirs  uint64 `json:"unguarded_dirs,omitempty"`   // whose snapshots count for no quota, because the cluster is older than that rule
 
+	WriteOnceDirs          uint64 `json:"write_once_dirs,omitempty"`           // exports with seal_after and keep
+	UnlimitedWriteOnceDirs uint64 `json:"unlimited_write_once_dirs,omitempty"` // those without a quota of bytes
+
 	ComputableHandles bool `json:"computable_handles,omitempty"` // files whose handles have no secret await bfsd handles renew
 
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
@@ -123,6 +126,8 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	median.RefusedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.RefusedDirs })
 	median.UnboundedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnboundedDirs })
 	median.UnguardedDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnguardedDirs })
+	median.WriteOnceDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.WriteOnceDirs })
+	median.UnlimitedWriteOnceDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnlimitedWriteOnceDirs })
 	// Negation makes the earliest time the highest number, and leaves 0 the lowest.
 	median.FullInSeconds = -agreedCount(said, f, func(u *FileUse) uint64 { return -u.FullInSeconds })
 	median.ComputableHandles = agreedFlag(said, f, func(u *FileUse) bool { return u.ComputableHandles })

@@ -264,4 +264,5 @@ func (x *examination) states(s Report) {
 	if len(x.findings) == before && s.Answering() > 0 && !s.stranded(x.cluster.F()) {
 		x.ok("states", "no replica lags, is in doubt or suspects another")
 	}
+	x.writeOnce(s)
 }

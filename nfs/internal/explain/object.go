@@ -17,6 +17,8 @@ type Failure struct {
 	Object fsop.Handle
 	Status fsop.Status
 	Lookup bool // the operation only looked up a name in the object
+
+	Targets [2]fsop.Target // of a change to files
 }
 
 // Object explains a failure with EACCES, EPERM or EROFS, and ignores others.
@@ -31,6 +33,9 @@ func (e *Explainer) Object(ctx context.Context, call *rpc.Call, f Failure) {
 func (e *Explainer) object(ctx context.Context, call *rpc.Call, f Failure) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if f.Status == fsop.EPERM && e.explainSealed(ctx, call, f.Targets) {
+		return
+	}
 	// Access needs no permission, so only the policy refuses it.
 	probe := e.ask(ctx, call, &fsop.Access{Object: f.Object, Mask: fsop.AccessLookup}).(*fsop.AccessResult)
 	closed := probe.Code() == fsop.EACCES
