@@ -92,6 +92,8 @@ func (t *typed) value(field string, n *unstable.Node) {
 	case n.Kind != unstable.String:
 	case field == "export.squash" && len(n.Data) == 0:
 		t.ambiguous.failf("line %d: squash is empty: it must be %q, %q or %q", t.line(n), SquashNone, SquashRoot, SquashAll)
+	case (field == "export.seal_after" || field == "export.keep") && len(n.Data) == 0:
+		t.ambiguous.failf("line %d: %s is empty, so no file would be sealed", t.line(n), strings.TrimPrefix(field, "export."))
 	case withUnit[field] != nil:
 		number, err := withUnit[field](string(n.Data))
 		if err != nil {
