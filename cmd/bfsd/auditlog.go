@@ -36,7 +36,7 @@ type logCmd struct {
 }
 
 func (logCmd) Help() string {
-	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the client host and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup.
+	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the client host and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup. If records are missing, it says so first, on standard error.
 
   bfsd audit log /home/ann --since 2h
   bfsd audit log --summary --since 1d
@@ -85,7 +85,7 @@ func (c logCmd) query() (q audit.Query, until time.Time, err error) {
 	}
 	q.Since, q.NoPaths = fsop.Time(max(since.UnixNano(), 0)), c.Summary
 	q.Wants = func(e *audit.Entry) bool {
-		byUser := e.Source.ID < fsop.SourceCommands
+		_, byUser := e.Source.ID.FrontEnd()
 		if (c.Summary && !byUser) || (len(uids) > 0 && (!byUser || !slices.Contains(uids, e.UID))) {
 			return false
 		}
@@ -95,15 +95,16 @@ func (c logCmd) query() (q audit.Query, until time.Time, err error) {
 }
 
 func sourceName(s fsop.AuditLogSource) string {
+	number, _ := s.ID.FrontEnd()
 	switch {
 	case s.ID == fsop.SourceCommands:
 		return "(commands)"
 	case s.ID == fsop.SourceRestores:
 		return "(restore)"
-	case s.ID < fsop.Source(fsop.FirstGateway):
-		return fmt.Sprint("replica-", s.ID)
+	case number < fsop.FirstGateway:
+		return fmt.Sprint("replica-", number)
 	case s.Name == "":
-		return fmt.Sprint("#", s.ID)
+		return fmt.Sprint("#", number)
 	}
 	return s.Name
 }
@@ -121,17 +122,17 @@ func namesGatewayOf(e *audit.Entry) func(string) bool {
 
 // author is who has made a change.
 type author struct {
-	Gateway string       `json:"gateway"`
-	ID      *fsop.Source `json:"gateway_id,omitempty"`
-	Removed bool         `json:"gateway_removed,omitempty"`
-	Machine string       `json:"machine,omitempty"`
-	User    *uint32      `json:"user,omitempty"`
+	Gateway string         `json:"gateway"`
+	ID      *fsop.FrontEnd `json:"gateway_id,omitempty"`
+	Removed bool           `json:"gateway_removed,omitempty"`
+	Machine string         `json:"machine,omitempty"`
+	User    *uint32        `json:"user,omitempty"`
 }
 
 func authorOf(e *audit.Entry, machines map[string]string) author {
 	a := author{Gateway: gatewayOf(e), Removed: e.Source.Removed, Machine: cmp.Or(machines[e.Machine], e.Machine)}
-	if e.Source.ID < fsop.SourceCommands {
-		a.ID, a.User = new(e.Source.ID), new(e.UID)
+	if number, is := e.Source.ID.FrontEnd(); is {
+		a.ID, a.User = &number, new(e.UID)
 	}
 	return a
 }
@@ -153,6 +154,12 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
+	rebuilds, err := audit.ReadRebuilds(o.Ask)
+	if err != nil {
+		return err
+	}
+	// Whoever reads only the first lines must not take a part of the history for all of it.
+	q.Begin = func(head *fsop.GetAuditLogResult) { tellGaps(p, head, rebuilds, q.Since) }
 	w, found, groups := bufio.NewWriterSize(p.stdout, 64<<10), 0, summary{}
 	unseen, isLink := slices.Clone(c.FrontEnd), false
 	head, err := audit.Search(o.Ask, q, func(e *audit.Entry) error {
@@ -191,7 +198,6 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 		p.tell(linkAdvice)
 	}
 	tellUnseen(p, head, unseen)
-	tellGaps(p, head, q.Since)
 	return nil
 }
 
@@ -202,7 +208,9 @@ const linkAdvice = "the search follows no symbolic link, and expands no pattern"
 func tellUnseen(p *process, head *fsop.GetAuditLogResult, gateways []string) {
 	var names []string
 	for _, s := range head.Sources {
-		names = append(names, shownText(sourceName(s)))
+		if name := shownText(sourceName(s)); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	for _, name := range gateways {
 		p.tell(fmt.Sprintf("the audit log shows nothing for --front-end %q; it has records of %s", name, cmp.Or(strings.Join(names, ", "), "none")))
@@ -273,27 +281,4 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 	}
 	_, err := fmt.Fprintf(w, logLine, terminal.Time(when), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
 	return err
-}
-
-const offAdvice = "the audit log is off, so the cluster records no changes; bfsd audit policy --on begins that"
-
-// tellGaps says why an answer may be incomplete.
-func tellGaps(p *process, now *fsop.GetAuditLogResult, since fsop.Time) {
-	h := &now.AuditLog
-	switch {
-	case !h.Settings.On:
-		p.tell(offAdvice)
-	case h.Began > since && h.Began != h.At:
-		p.tell("changes before " + localTime(h.Began) + " may be missing: the audit log was off, or a backup was restored without its records")
-	case h.Began > since:
-		p.tell("changes before " + localTime(h.Began) + " may be missing: the audit log was off")
-	}
-	if h.Expired > 0 && h.Expired >= since {
-		p.tell("records up to " + localTime(h.Expired) + " have expired")
-	}
-	for _, s := range now.Sources {
-		if s.Dropped > 0 && s.DroppedUntil >= since {
-			p.tell(fmt.Sprintf("the audit log was full, and has evicted %s of %s, up to %s", terminal.Count(s.Dropped, "record"), shownText(sourceName(s)), localTime(s.DroppedUntil)))
-		}
-	}
 }

@@ -55,13 +55,13 @@ type AuditLogHead struct {
 	Settings AuditLogSettings
 	By       string // the operator of the last command
 	At       Time
-	Began    Time   // when a command last turned recording on, or a restored state ends
+	Began    Time   // when a command last turned recording on, or a state ends that was restored without records
 	Expired  Time   // of the newest record that has expired
 	Lost     uint64 // the number of the last change of an inode's names that has no record
 	Moved    uint64 // likewise for the moves of directories
 }
 
-// Source is who has made changes: a FrontEnd, or one of the constants.
+// Source is who has made changes: a FrontEnd, one of the constants, or a former one (rebuild.go).
 type Source uint64
 
 // The sources that are no front ends.

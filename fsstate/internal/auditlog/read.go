@@ -14,7 +14,7 @@ const ReadMax = 128
 func (v View) Describe() *fsop.GetAuditLogResult {
 	r := &fsop.GetAuditLogResult{AuditLog: *v.Head, Newest: uint64(v.State.Last), Used: v.used(), Size: v.size()}
 	for s := range v.sources {
-		described := fsop.AuditLogSource{ID: s.id, Name: s.name, Removed: s.name != "", Dropped: s.dropped, DroppedUntil: fsop.Time(s.until)}
+		described := fsop.AuditLogSource{ID: s.id, Name: s.name, Removed: s.name != "" || s.id.IsFormer(), Dropped: s.dropped, DroppedUntil: fsop.Time(s.until)}
 		if m := v.member(s.id); m != nil {
 			described.Name, described.Removed = m.Name, false
 		}

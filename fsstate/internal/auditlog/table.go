@@ -86,7 +86,7 @@ func (t *Table) putSource(s source) {
 }
 
 func (v View) sources(yield func(source) bool) {
-	v.Scan(sourceKey(0), sourceKey(fsop.SourceRestores), func(k tree.Key, b []byte) bool { return yield(parseSource(fsop.Source(k.Lo), b)) })
+	v.Scan(sourceKey(0), sourceKey(fsop.SourceLast), func(k tree.Key, b []byte) bool { return yield(parseSource(fsop.Source(k.Lo), b)) })
 }
 
 // chunk returns a chunk and its newest record.

@@ -41,7 +41,7 @@ import (
 //	15<<60 | …          …                                        the lock table (see lock/record.go)
 //
 // Keys from 1<<63 on belong to the clients of one cluster, not to the files. A backup that seeds
-// another cluster omits them, except the export policy, quotas and snapshots (fsstate/backup.go).
+// another cluster omits them, except the export policy, quotas, snapshots and the audit log (fsstate/load.go).
 //
 // So an inode is stored next to its first page and a directory's entries next to each other, and
 // small files share leaves with their neighbors. A directory entry's Lo is also its cookie: it does

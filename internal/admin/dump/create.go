@@ -187,7 +187,7 @@ func (c Create) past(whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snap
 		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
 	}
 	if closed {
-		c.Tell("the snapshot does not have today's exported directories at their paths, so a cluster made from this backup allows nobody until bfsd export-policy set says whom")
+		c.Tell("the snapshot does not have today's exported and write-once directories at their paths, so a cluster made from this backup allows nobody until bfsd export-policy set says whom")
 	}
 	return state.Snapshot(), nil
 }

@@ -93,7 +93,7 @@ func (c Create) salvageMirror(ctx context.Context, in Source) (*backup.Backup, *
 		lost.warning += ". More than pages are lost, so the backup has no snapshots, and files that have lost their names are in /lost+found"
 	}
 	if closed {
-		lost.warning += ". A cluster made from it allows nobody until bfsd export-policy set says whom"
+		lost.warning += ". A cluster made from it allows nobody until bfsd export-policy set says whom, and may lack write-once directories"
 	}
 	return b, lost, nil
 }

@@ -16,7 +16,7 @@ type Cursor struct {
 	part    uint64    // how many records with this number are done; 0: all
 	time    fsop.Time // no record that is done is newer, and none that is not is older
 	checked uint64    // the merged changes up to this number are done
-	began   fsop.Time // AuditLogHead.Began, which changes if the log was off or the state replaced
+	began   fsop.Time // lastBreak, which changes if the log was off or the state replaced
 }
 
 const cursorFormat = 1

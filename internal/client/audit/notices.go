@@ -11,7 +11,7 @@ const (
 	Evicted  NoticeKind = "evicted"  // unread records of Source, up to Until, have gone for lack of space
 	Expired  NoticeKind = "expired"  // unread records up to Until have expired
 	Off      NoticeKind = "off"      // the cluster records no changes
-	Gap      NoticeKind = "gap"      // the log was off up to Until, or a backup of that time was restored
+	Gap      NoticeKind = "gap"      // the log was off up to Until, or the cluster was rebuilt from a backup then
 	Restored NoticeKind = "restored" // Command restores a snapshot; without one, the state is older than the cursor
 	Refused  NoticeKind = "refused"  // the replicas refuse the follower's key, so it ends
 )
@@ -25,8 +25,8 @@ type Notice struct {
 }
 
 // losses returns what has happened to the records after a cursor between two heads. before is nil
-// at the first poll.
-func losses(at Cursor, before, now *fsop.GetAuditLogResult) (notices []Notice) {
+// at the first poll. began is the present lastBreak.
+func losses(at Cursor, began fsop.Time, before, now *fsop.GetAuditLogResult) (notices []Notice) {
 	h := &now.AuditLog
 	if before == nil {
 		before = new(fsop.GetAuditLogResult)
@@ -35,8 +35,8 @@ func losses(at Cursor, before, now *fsop.GetAuditLogResult) (notices []Notice) {
 	if at.part > 0 { // the rest of that operation's records has the same time
 		done--
 	}
-	if h.Settings.On && h.Began != at.began {
-		notices = append(notices, Notice{Kind: Gap, Until: h.Began})
+	if h.Settings.On && began != at.began {
+		notices = append(notices, Notice{Kind: Gap, Until: began})
 	}
 	if h.Expired != before.AuditLog.Expired && h.Expired > done {
 		notices = append(notices, Notice{Kind: Expired, Until: h.Expired})

@@ -14,17 +14,10 @@ type Restores struct {
 
 // ReadRestores reads the records of restores alone.
 func ReadRestores(with Ask) (r Restores, err error) {
-	h := &reader{with: with, from: fsop.SourceRestores}
-	err = h.catchUp()
-	if err != nil {
-		return r, err
-	}
-	r.DroppedUntil = sourceOf(h.head, h.from).DroppedUntil
-	for moment := range h.records {
-		r.Times = append(r.Times, h.at(moment).Time)
-	}
+	source, err := readSource(with, fsop.SourceRestores, func(record *fsop.Record) { r.Times = append(r.Times, record.Time) })
+	r.DroppedUntil = source.DroppedUntil
 	slices.Sort(r.Times)
-	return r, nil
+	return r, err
 }
 
 // LastBefore returns the last time before t at which a restore may have changed a file; 0 if none.

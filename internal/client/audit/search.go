@@ -18,6 +18,9 @@ type Query struct {
 	Since   fsop.Time
 	Wants   func(*Entry) bool // the entry has no paths yet
 	NoPaths bool              // entries need none
+
+	// Begin, unless nil, tells a Search's caller before the first entry which records are missing.
+	Begin func(*fsop.GetAuditLogResult)
 }
 
 // Entry is a record with the paths of its time.
@@ -61,6 +64,9 @@ func Search(with Ask, q Query, yield func(*Entry) error) (*fsop.GetAuditLogResul
 		return nil, err
 	}
 	head, count := h.head, len(h.records)
+	if q.Begin != nil {
+		q.Begin(head)
+	}
 	s, err := h.subjectOf(q.Path)
 	known := len(s.at) > 0
 	if err == nil {

@@ -256,6 +256,11 @@ func (r release) compareAuditLog(t *testing.T, s *harness.Site, file string) {
 	}
 	want, got := changesIn(t, then), changesIn(t, s.Run("audit", "log", "--json", "--config", file))
 	got = got[:min(len(got), len(want))] // later ones may follow
+	for _, change := range want {
+		if change["gateway_id"] != nil && !r.isCopiedTo(t, file) { // a restored cluster has other members
+			change["gateway_removed"] = true
+		}
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the audit log (-then +now):\n%s", diff)
 	}
@@ -322,9 +327,7 @@ func (r release) compare(t *testing.T, s *harness.Site, dir string) {
 	_, addr := harness.StartUpUnshared(s, dir)
 	root, c := s.MountLibrary(addr)
 	r.compareFiles(t, c, root, "listing.txt")
-	if r.isCopiedTo(t, file) { // a restore begins a new audit log
-		r.compareAuditLog(t, s, file)
-	}
+	r.compareAuditLog(t, s, file)
 	u := &cluster{Site: s, dir: dir}
 	r.compareExports(t, u)
 	if r.commit != firstRelease && s.Status(dir).Files().ComputableHandles {
