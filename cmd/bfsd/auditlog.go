@@ -117,7 +117,10 @@ func gatewayOf(e *audit.Entry) string {
 }
 
 func namesGatewayOf(e *audit.Entry) func(string) bool {
-	return func(name string) bool { return name == gatewayOf(e) || name == sourceName(e.Source) }
+	signers := strings.Split(gatewayOf(e), fsop.SignerSeparator)
+	return func(name string) bool {
+		return name == gatewayOf(e) || name == sourceName(e.Source) || slices.Contains(signers, name)
+	}
 }
 
 // author is who has made a change.

@@ -20,7 +20,7 @@ type logPolicyCmd struct {
 	Days     *uint32      `placeholder:"N" help:"Records expire after so many days."`
 	Yes      bool         `help:"Do not ask before records are dropped or recording stops."`
 	JSON     bool         `name:"json" help:"Print one JSON object instead of text."`
-	operatorFlags
+	signingFlags
 }
 
 func (logPolicyCmd) Help() string {

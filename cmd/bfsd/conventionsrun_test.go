@@ -98,7 +98,7 @@ func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
 	tier.Check(t)
 	bfsd := newSampleCluster(t)
 	// These ask only in situations that their own tests make.
-	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade", "snapshot restore")
+	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade", "snapshot restore", "operator require", "approve")
 	before := settings(t)
 	typeOnTerminal(t, ".", bfsd+" snapshot restore first /", "n\n", exit.Usage, "All files of all users") // only this path asks
 	for _, name := range asking {

@@ -18,7 +18,7 @@ type exportPolicyAllowCmd struct {
 	Export    string   `nonempty:"" placeholder:"PATH" help:"The directory that they may use. Required if the policy has several."`
 	ReadOnly  bool     `help:"They may change nothing there."`
 	squashFlag
-	operatorFlags
+	signingFlags
 }
 
 func (exportPolicyAllowCmd) Help() string {

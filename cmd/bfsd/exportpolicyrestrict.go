@@ -12,7 +12,7 @@ type exportPolicyRestrictCmd struct {
 	Entry     int      `arg:"" help:"The entry's place in the output of bfsd export-policy show, from 1."`
 	FrontEnds []string `name:"front-end" required:"" nonempty:"" placeholder:"NAME" help:"The gateways and replicas (replica-0, …) that keep the entry."`
 	Open      bool     `name:"force" help:"Accept that another front end gets more rights, because a later entry applies to it instead."`
-	operatorFlags
+	signingFlags
 }
 
 func (exportPolicyRestrictCmd) Help() string {

@@ -60,7 +60,7 @@ func (c gatewayAddCmd) Run(p *process) error {
 type newClientFlags struct {
 	Encrypt   string `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
 	NoEncrypt bool   `xor:"encrypt" help:"Write the new key in clear text, although the old ones are encrypted."`
-	operatorFlags
+	signingFlags
 }
 
 func (c newClientFlags) add(p *process, client config.Client) error {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -41,8 +42,22 @@ func (c clientListFlags) list(p *process, o *operator.Operator, role string) err
 		return err
 	}
 	members = slices.DeleteFunc(members, func(m operator.Member) bool { return !hasRole(&m, role) })
+	required := uint32(1)
+	if role == roleOperator {
+		required, err = o.Required()
+	}
+	if err != nil {
+		return err
+	}
 	if c.JSON {
-		return p.printJSON(map[string]any{"clients": members})
+		data := map[string]any{"clients": members}
+		if role == roleOperator {
+			data["required"] = required
+		}
+		return p.printJSON(data)
+	}
+	if required > 1 {
+		fmt.Fprintf(p.stdout, "%s\n\n", requirementText(required))
 	}
 	table := terminal.NewTable(p.stdout, "member", "name", "role")
 	for _, m := range members {

@@ -29,7 +29,7 @@ func (c gatewayRemoveCmd) operate(p *process, o *operator.Operator) error {
 type removeClientFlags struct {
 	Member string `arg:"" nonempty:"" help:"Its name or number, as bfsd key show lists them."`
 	yesFlag
-	operatorFlags
+	signingFlags
 }
 
 func (c removeClientFlags) remove(p *process, o *operator.Operator, role string) error {

@@ -11,7 +11,7 @@ type handlesCmd struct {
 }
 
 type handlesRenewCmd struct {
-	operatorFlags
+	signingFlags
 	yesFlag
 }
 

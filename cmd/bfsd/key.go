@@ -100,9 +100,7 @@ func (c keyMakeCmd) Run(p *process) error {
 		}
 	}
 	id := auth.Identity{Cluster: cluster.ID, Principal: g.ID.Principal(), Key: auth.GenerateKey(), Number: c.Number}
-	if err := auth.WriteKeyFile(c.Out, id, passphrase); errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", c.Out)
-	} else if err != nil {
+	if err := writeNewKey(c.Out, id, passphrase); err != nil {
 		return err
 	}
 	fmt.Fprintf(p.stdout, "%s is a key for client %d, %s. The replicas accept it once an operator has run this:\n\n"+
@@ -110,8 +108,17 @@ func (c keyMakeCmd) Run(p *process) error {
 	return nil
 }
 
+// writeNewKey writes the key file of an --output.
+func writeNewKey(path string, id auth.Identity, passphrase []byte) error {
+	err := auth.WriteKeyFile(path, id, passphrase)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", path)
+	}
+	return err
+}
+
 type keyReplaceCmd struct {
-	operatorFlags
+	signingFlags
 	keyOwner
 	yesFlag
 	Public    *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`

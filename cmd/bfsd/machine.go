@@ -26,6 +26,7 @@ type machineCmd struct {
 }
 
 type machineAddCmd struct {
+	signingFlags
 	authorityFlags
 	Name        string   `arg:"" nonempty:"" help:"Its name in the export policy and in logs."`
 	Export      string   `required:"" nonempty:"" placeholder:"PATH" help:"The directory that it may use."`
@@ -53,9 +54,17 @@ func (c machineAddCmd) operate(p *process, o *operator.Operator) error {
 	}
 	export := config.Export{Path: c.Export, ReadOnly: c.ReadOnly, Squash: c.Squash, FrontEnds: c.Via}
 	added, err := o.AddMachine(operator.Admission{Name: c.Name, Export: export, Certificate: c.Certificate})
+	if errors.Is(err, operator.ErrProposed) { // a repeated command would not know the new files
+		fmt.Fprint(p.stdout, "Once this is approved, ")
+		return cmp.Or(c.explain(p, o, added), err)
+	}
 	if err != nil {
 		return err
 	}
+	return c.explain(p, o, added)
+}
+
+func (c machineAddCmd) explain(p *process, o *operator.Operator, added *operator.Admitted) error {
 	fmt.Fprintf(p.stdout, "%s may %s through %s.\n", c.Name, c.rights(added.Path), strings.Join(added.Via, ", "))
 	if added.Widened {
 		fmt.Fprintln(p.stdout, "That is more than before. To limit it again, repeat this with --read-only or --squash.")
@@ -104,7 +113,7 @@ func (c machineAddCmd) rights(dir string) string {
 }
 
 type machineRemoveCmd struct {
-	operatorFlags
+	signingFlags
 	Name string `arg:"" nonempty:"" help:"Its name in the export policy, as bfsd machine list prints it."`
 	yesFlag
 }

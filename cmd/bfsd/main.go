@@ -61,6 +61,7 @@ type cli struct {
 
 	Member   memberCmd   `cmd:"" group:"members" help:"List, replace, add or remove replicas while users work."`
 	Operator operatorCmd `cmd:"" group:"members" help:"List, add or remove the people who administer the cluster."`
+	Approve  approveCmd  `cmd:"" group:"members" help:"Read and sign a change that another operator has proposed."`
 	Key      keyCmd      `cmd:"" group:"members" help:"Show or replace the keys of gateways, backups and operators."`
 	Rescue   rescueCmd   `cmd:"" group:"members" help:"Appoint a new operator when the keys of all others are lost or stolen."`
 
@@ -92,6 +93,7 @@ type process struct {
 	level  slog.Level // of log, passed on to child processes
 
 	asking sync.Mutex // held while a question waits for its answer
+	signer signer     // once a command with signingFlags has connected
 }
 
 // tell tells the user why a command has not ended yet.
@@ -219,7 +221,8 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 		}
 	}
 	warnOfRepeats(p, c.Context)
-	if err := c.dispatch(p); err != nil {
+	outcome := c.dispatch(p)
+	if err := p.signer.conclude(p, outcome); err != nil {
 		fmt.Fprintf(stderr, "bfsd %s: %s\n", commandName(c.Context), terminal.Visible(terminal.ErrorText(err)))
 		return exit.Code(err)
 	}

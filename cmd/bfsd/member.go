@@ -39,7 +39,7 @@ You can interrupt a command at any time. The same command then goes on with the 
 
 // changeFlags belong to all changes of the replicas.
 type changeFlags struct {
-	operatorFlags
+	signingFlags
 	Prepare bool     `help:"Plan the change and print the next steps, but do not wait. The same command without this flag makes the change."`
 	Despite []uint32 `placeholder:"I" help:"Go on although these replicas, which stay, are silent, do not vote or do not agree. They count as faulty."`
 	yesFlag
@@ -169,7 +169,7 @@ func (c memberRotateCmd) Run(p *process) error {
 	return c.change(p, membership.Change{Kind: membership.RotateKeys}, membership.JoinKeys{})
 }
 
-type memberCancelCmd struct{ operatorFlags }
+type memberCancelCmd struct{ signingFlags }
 
 func (c memberCancelCmd) operate(p *process, o *operator.Operator) error {
 	return membership.Cancel(p.ctx, o, c.changeOptions(p))

@@ -10,7 +10,7 @@ type quotaSnapshotsCmd struct {
 	On   bool `xor:"on" help:"Let them count, as in a new cluster."`
 	Off  bool `xor:"on" help:"Let them count for no quota."`
 	JSON bool `name:"json" help:"Print one JSON object instead of text."`
-	operatorFlags
+	signingFlags
 }
 
 func (quotaSnapshotsCmd) Help() string {

@@ -11,7 +11,7 @@ import (
 )
 
 type resizeCmd struct {
-	operatorFlags
+	signingFlags
 	MaxBytes parse.Bytes `placeholder:"SIZE" help:"Bytes of file data, such as 8GiB or 8589934592."`
 	MaxFiles uint64      `placeholder:"N" help:"Files, directories and everything else with an inode."`
 	JSON     bool        `name:"json" help:"Print one JSON object instead of text."`

@@ -20,7 +20,6 @@ type tlsCmd struct {
 
 // authorityFlags belong to the commands that use the authority's key.
 type authorityFlags struct {
-	operatorFlags
 	AuthorityPassphraseFile string `name:"ca-passphrase-file" type:"path" placeholder:"FILE" help:"The passphrase of the CA's key, if the operator's key has another or none. From then on both have the same passphrase."`
 }
 
@@ -33,6 +32,7 @@ func (c authorityFlags) adopt(o *operator.Operator) error {
 }
 
 type tlsEnableCmd struct {
+	operatorFlags
 	authorityFlags
 	FrontEnd string   `arg:"" nonempty:"" help:"A gateway's name, or replica-0 and so on."`
 	Hosts    []string `arg:"" sep:"none" help:"Each name and address under which clients mount it."`

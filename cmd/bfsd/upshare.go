@@ -52,7 +52,11 @@ func (c upCmd) admit(p *process, local *supervisor.Cluster) error {
 			return err
 		}
 	}
-	if err := o.ShareGateways(networks, c.Squash); err != nil {
+	err = o.ShareGateways(networks, c.Squash)
+	if errors.Is(err, operator.ErrNeedsApproval) {
+		return fmt.Errorf("admitting --nfs-clients: %w: start without that flag, and use bfsd export-policy allow --propose FILE", err)
+	}
+	if err != nil {
 		return fmt.Errorf("admitting --nfs-clients: %w", err)
 	}
 	return printAdmitted(p, o)

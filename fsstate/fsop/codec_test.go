@@ -61,6 +61,8 @@ func sampleOps() []*Op {
 		&SetDirQuota{Command: []byte("order"), Signature: []byte("signature")}, &ListDirQuotas{From: 2, Path: "/a"},
 		&SetHeld{Command: []byte("order"), Signature: []byte("signature")}, &SurveyQuotas{Path: "/a", From: 2, Alone: true}, &FindQuota{Dir: h},
 		&RenewHandles{Command: []byte("order"), Signature: []byte("signature")}, &CheckHandles{}, &ListRestoreNotes{From: 2},
+		&Require{Command: []byte("order"), Signature: []byte("signature")}, &GetRequirement{},
+		&SubmitProposal{Proposal: []byte("proposal"), Approvals: []Approval{{102, []byte("signature")}}, OnlyCheck: true},
 		&SetSnapshots{Command: []byte("order"), Signature: []byte("signature")}, &GetSnapshots{}, &Upkeep{},
 		&LockHeld{Client: LockClient{Name: "nfs4/a", Via: "gateway"}},
 		&LockForget{Client: LockClient{Name: "nfs4/a"}, Holdings: []Holding{{Ino: 2, SVID: 3, OH: "mark"}, {Ino: 2, OH: "owner", Share: true}}},
@@ -185,6 +187,8 @@ func sampleResults() map[Kind]Result {
 	samples[KindSetHeld], samples[KindFindQuota] = &SetHeldResult{Head{ENOTSYNC}}, &FindQuotaResult{Head{}, 2}
 	samples[KindRenewHandles], samples[KindCheckHandles] = &RenewHandlesResult{Head{ENOTSYNC}}, &CheckHandlesResult{Head{}, true}
 	samples[KindDiffPath] = &DiffPathResult{Before: FileRef{2, TypeRegular, 1}, Pairs: []PairDiff{{[]ChangedFile{{Contents: true}}, []ChangedName{{Name: "a"}}, 3}}}
+	samples[KindRequire], samples[KindGetRequirement] = &RequireResult{Head{EAPPROVAL}}, &GetRequirementResult{Head{}, 1, 2}
+	samples[KindSubmitProposal] = &SubmitProposalResult{Head{EIO}, 1, ENOENT}
 	samples[KindListRestoreNotes] = &ListRestoreNotesResult{Head{}, []RestoreNote{{RestoreKept, FileRef{2, TypeRegular, 1}}}, 3}
 	samples[KindGetSeals] = &GetSealsResult{Head{}, 3, []Seal{{"/a", 2, Second, Day}}, []string{"/a"}}
 	samples[KindFindSeal] = &FindSealResult{Head{}, "/a", Day}

@@ -94,6 +94,9 @@ const (
 	KindGetSeals
 	KindFindSeal
 	KindDiffPath
+	KindRequire
+	KindGetRequirement
+	KindSubmitProposal
 	KindEnd
 )
 

@@ -199,4 +199,10 @@ var operations = [KindEnd]operation{
 		func(a *FindSeal) *OpError {
 			return atMost(NameMax, ENAMETOOLONG, "name of %d bytes", len(a.Target.Name))
 		})),
+	KindRequire: from(LevelApprovals, describe[Require, RequireResult]("Require", changesRights, nil,
+		func(a *Require) *OpError {
+			return checkSigned("a requirement", a.Command, requireCommandMax, a.Signature)
+		})),
+	KindGetRequirement: from(LevelApprovals, describe[GetRequirement, GetRequirementResult]("GetRequirement", changesNothing, nil, nil)),
+	KindSubmitProposal: from(LevelApprovals, describe[SubmitProposal, SubmitProposalResult]("SubmitProposal", changesRights, nil, (*SubmitProposal).check)),
 }

@@ -73,8 +73,8 @@ func TestRightsNeedASignature(t *testing.T) {
 		if k == KindVoteSettings || k == KindVoteRoom || k == KindUpkeep {
 			continue // only replicas may vote, and Upkeep does only what is due
 		}
-		if k == KindChangeLedger {
-			continue // the signature is inside the command
+		if k == KindChangeLedger || k == KindSubmitProposal {
+			continue // the signature is inside the command, or there are several
 		}
 		if _, signed := reflect.TypeOf(NewArgs(k)).Elem().FieldByName("Signature"); signed != (k.operation().effect == changesRights) {
 			t.Errorf("%v: signed: %v, effect %d", k, signed, k.operation().effect)

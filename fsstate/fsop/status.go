@@ -40,4 +40,5 @@ const (
 	ENXIO      // Seek finds nothing
 	EORDER     // a Write has overtaken one that it should follow: see Order
 	ECOVERED   // only covers are in the way of a lock: ask again
+	EAPPROVAL  // more operators must sign the command: see Proposal
 )

@@ -30,6 +30,8 @@ type FileUse struct {
 
 	ComputableHandles bool `json:"computable_handles,omitempty"` // files whose handles have no secret await bfsd handles renew
 
+	RequiredOperators uint64 `json:"required_operators,omitempty"` // that must sign a command; 0 while one suffices
+
 	DiskRoom  uint64   `json:"disk_room,omitempty"`  // bytes that the replicas' disks have room for; 0: no limit
 	FullDisks []uint32 `json:"full_disks,omitempty"` // the replicas whose disks set DiskRoom
 
@@ -130,6 +132,7 @@ func MedianUse(said []*FileUse, f int) *FileUse {
 	median.UnlimitedWriteOnceDirs = agreedCount(said, f, func(u *FileUse) uint64 { return u.UnlimitedWriteOnceDirs })
 	// Negation makes the earliest time the highest number, and leaves 0 the lowest.
 	median.FullInSeconds = -agreedCount(said, f, func(u *FileUse) uint64 { return -u.FullInSeconds })
+	median.RequiredOperators = agreedCount(said, f, func(u *FileUse) uint64 { return u.RequiredOperators })
 	median.ComputableHandles = agreedFlag(said, f, func(u *FileUse) bool { return u.ComputableHandles })
 	return &median
 }

@@ -18,6 +18,9 @@ type Tables struct {
 	Exports  layout.Part // the keys of package export
 	Restores restore.Restorer
 	AuditLog *auditlog.Table
+
+	// Execute runs a step of a proposal as if it had come by itself, with its record in the audit log.
+	Execute func(via fsop.FrontEnd, args fsop.Args) fsop.Result
 }
 
 // SetAuditLog executes fsop.SetAuditLog.

@@ -10,10 +10,24 @@ import (
 // StepMax is how many chunks one Upkeep drops at most.
 const StepMax = 128
 
-func (v View) used() uint64 { return ChunkBytes * v.Count(chunkKey(0, 0), lastKey) }
+// used returns the bytes that count towards the size.
+func (v View) used() uint64 {
+	chunks := v.Count(chunkKey(0, 0), lastKey)
+	if v.isLasting(fsop.SourceCommands) {
+		chunks -= v.Count(chunkKey(fsop.SourceCommands, 0), chunkKey(fsop.SourceCommands, ^uint64(0)))
+	}
+	return ChunkBytes * chunks
+}
 
-func (v View) size() uint64 {
-	return cmp.Or(v.Head.Settings.Bytes, fsop.AuditLogBytesFor(v.State.BytesMax))
+func (v View) size() uint64 { return v.sizeWith(v.Head.Settings) }
+
+func (v View) sizeWith(s fsop.AuditLogSettings) uint64 {
+	return cmp.Or(s.Bytes, fsop.AuditLogBytesFor(v.State.BytesMax))
+}
+
+// KeepsAllWith reports whether other settings are neither smaller nor shorter than those in force.
+func (v View) KeepsAllWith(s fsop.AuditLogSettings) bool {
+	return v.sizeWith(s) >= v.size() && s.Days >= v.Head.Settings.Days
 }
 
 // NeedsUpkeep reports whether Upkeep would have work at a time.
@@ -51,7 +65,7 @@ func (t *Table) shrink(chunks int) {
 	for v := t.View(); chunks > 0 && v.used() > v.size(); v = t.View() {
 		var most source
 		for s := range v.sources {
-			if s.next-s.first > most.next-most.first {
+			if !v.isLasting(s.id) && s.next-s.first > most.next-most.first {
 				most = s
 			}
 		}

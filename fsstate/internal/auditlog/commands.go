@@ -86,6 +86,8 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	case *fsop.HeldCommand:
 		say(o.Counts, "quota snapshots --on")
 		say(!o.Counts, "quota snapshots --off")
+	case *fsop.RequireCommand:
+		say(true, "operator require %d", o.Operators)
 	case *fsop.RenewalCommand:
 		say(true, "handles renew")
 	case *fsop.SnapshotSetCommand:

@@ -19,6 +19,9 @@
 // replica estimates how many bytes of files its disk has space for, and votes for that limit; the
 // state ignores the f smallest votes.
 //
+// A cluster may require the signatures of several operators (approvals.go). Every signed command
+// then needs them, unless package admin finds it harmless.
+//
 // The state also has the ledger by which the replicas change (ledger.go). The epoch and its number
 // of replicas are not stored, because one checkpoint ends an epoch and begins the next.
 package member

@@ -48,17 +48,52 @@ func (t *Table) changeLedger(via fsop.FrontEnd, command []byte) fsop.Status {
 	if err != nil || len(b) > fsop.LedgerSizeMax {
 		return fsop.EINVAL
 	}
+	if s := t.authorizeLedger(before, via, command); s != fsop.OK {
+		return s
+	}
 	t.storeParts(ledgerPart, b)
 	t.roster.Ledger = next
-	if m := t.roster.Settings.Member(via); m != nil && m.Operator {
-		t.Command = Command{m.Name, t.describe(before, command)}
-	}
 	if next.Ends(t.Epoch) && !before.Ends(t.Epoch) {
 		t.Command.Command = "member: the replicas change"
 		t.dropRetiredVotes()
 		t.effects.Invalidate() // no replica seals the epoch while a read lease is in force
 	}
 	return fsop.OK
+}
+
+// authorizeLedger is authorize for a command that a ledger has accepted. It prepares the record, too.
+func (t *Table) authorizeLedger(l fsop.Ledger, via fsop.FrontEnd, command []byte) fsop.Status {
+	if t.roster.Required() == 1 && t.approvers == "" {
+		t.Command.By = t.operatorName(via)
+		if t.Command.By != "" {
+			t.Command.Command = t.describe(l, command)
+		}
+		return fsop.OK
+	}
+	need, signer := fsop.LedgerApproval, via
+	if e, examines := l.(fsop.LedgerExaminer); examines {
+		need, signer = e.Examine(t.Epoch, command)
+	}
+	if need == fsop.LedgerRoutine { // there may be any number of these, so only the commit gets a record
+		t.Command.By = t.operatorName(via)
+		return fsop.OK
+	}
+	t.Command.Command = t.describe(l, command)
+	return t.authorize(t.operatorName(signer), need)
+}
+
+// operatorName returns "" for a front end that is no operator's.
+func (t *Table) operatorName(id fsop.FrontEnd) string {
+	if m := t.roster.Settings.Member(id); m != nil && m.Operator {
+		return m.Name
+	}
+	return ""
+}
+
+// plansChange reports whether the ledger has a plan for the next epoch.
+func (t *Table) plansChange() bool {
+	e, examines := t.roster.Ledger.(fsop.LedgerExaminer)
+	return examines && e.Plans(t.Epoch)
 }
 
 // describe returns the audit log's text for a command that a ledger has accepted.

@@ -47,6 +47,9 @@ func (t *Table) voteWithoutMembers(via fsop.FrontEnd, file fsop.Configuration, v
 	if r.Status != fsop.OK {
 		return r
 	}
+	if len(wanted.Members) > 0 && t.roster.Required() > 1 { // the heir is alone
+		t.require(1)
+	}
 	t.closeVote(&next)
 	t.Command.Command = record
 	r.Version, r.Taken = next.Version, true

@@ -33,7 +33,7 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 	switch {
 	case len(o.Add)+len(o.Remove) > settingsCommandMax:
 		r.Status = fsop.EFBIG
-	case o.Replaces != now.Version:
+	case t.roster.Outdates(&o, t.approvers != ""):
 		r.Status = fsop.ENOTSYNC
 	case !t.super.LimitsFit(o.MaxBytes, o.MaxInodes):
 		r.Status = fsop.ENOSPC
@@ -48,6 +48,17 @@ func (t *Table) SetSettings(a *fsop.SetSettings) *fsop.SetSettingsResult {
 		r.Version = next.Version
 	}
 	return r
+}
+
+// Outdates reports whether a command is for other settings than those in force. An approved removal
+// is for any, or an operator could prevent its own by harmless commands. It cannot be executed twice,
+// because no number is given again.
+func (ro *Roster) Outdates(o *fsop.SettingsCommand, approved bool) bool {
+	onlyRemoves := len(o.Remove) > 0 && fsop.Alike(o, &fsop.SettingsCommand{Replaces: o.Replaces, Remove: o.Remove})
+	if approved && onlyRemoves {
+		return false
+	}
+	return ro.Settings == nil || o.Replaces != ro.Settings.Version
 }
 
 // changeMembers applies a command to settings.
@@ -72,6 +83,9 @@ func (t *Table) changeMembers(s *fsop.Settings, o *fsop.SettingsCommand) fsop.St
 		s.Members, s.Highest = append(s.Members, m), m.ID
 	}
 	if len(o.Remove) > 0 && !slices.ContainsFunc(s.Members, func(m fsop.Member) bool { return m.Operator }) {
+		return fsop.EINVAL
+	}
+	if !fsop.SufficeFor(s.Members, t.roster.Required()) {
 		return fsop.EINVAL
 	}
 	return fsop.OK

@@ -13,6 +13,8 @@ type Roster struct {
 	Settings *fsop.Settings // nil while the state has none
 	Ledger   fsop.Ledger    // likewise
 	epoch    uint64         // for which Room was computed
+
+	approvals *approvals // nil until the first requirement or proposal
 }
 
 // Load reads the roster from a tree, and sets the superblock's Room by the votes of the
@@ -23,6 +25,9 @@ func Load(r tree.Reader, s *layout.Super, c *Config) (m Roster, err error) {
 	}
 	if err == nil {
 		m.Ledger, err = c.loadLedger(r)
+	}
+	if err == nil {
+		m.approvals, err = loadApprovals(r)
 	}
 	if err != nil {
 		return m, err
@@ -54,6 +59,11 @@ type Table struct {
 	effects *layout.Effects
 
 	Command Command // of the current operation, for the audit log; its caller clears it
+
+	// MayAlone reports whether one operator may give a command although approvals are required. For
+	// the ledger, the command is an fsop.LedgerNeed.
+	MayAlone  func(signer string, command any) bool
+	approvers string // while the steps of a proposal execute: the names of its signers
 }
 
 // Command is an operator's command. By is who signed it, because anybody may pass it on.
@@ -89,6 +99,7 @@ func (ro *Roster) MayAudit(via fsop.FrontEnd) fsop.Status {
 }
 
 // DecodeCommand verifies an operator's signature on a command for a domain, and decodes the command.
+// It fails with EAPPROVAL if more operators must sign.
 func (t *Table) DecodeCommand(domain string, command, signature []byte, into any) fsop.Status {
 	message := append([]byte(domain), command...)
 	switch {
@@ -106,7 +117,7 @@ func (t *Table) DecodeCommand(domain string, command, signature []byte, into any
 		return fsop.EBADOP
 	}
 	t.Command.Command = into
-	return fsop.OK
+	return t.authorize(t.Command.By, into)
 }
 
 // Admits reports whether a front end may execute operations.
@@ -118,7 +129,7 @@ func (ro *Roster) Admits(via fsop.FrontEnd) bool {
 // Check reports pairs that Load does not read. That has verified the others.
 func Check(r tree.Reader, report layout.Report) {
 	report.Stray(r, roomKey(fsop.FirstGateway), settingsKey(0))
-	report.Stray(r, settingsKey(revokedPart+fsop.SettingsParts), settingsKey(settingsVotes))
+	report.Stray(r, settingsKey(approvalsPart+fsop.SettingsParts), settingsKey(settingsVotes))
 	report.Stray(r, settingsKey(voteOf(fsop.FirstGateway)), memberRecordKey(0))
 	report.Stray(r, tree.Key{Hi: layout.MemberTag, Lo: 1 << 32}, tree.Key{Hi: layout.PolicyTag})
 }

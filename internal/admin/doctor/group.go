@@ -265,4 +265,5 @@ func (x *examination) states(s Report) {
 		x.ok("states", "no replica lags, is in doubt or suspects another")
 	}
 	x.writeOnce(s)
+	x.approvals(s.files())
 }

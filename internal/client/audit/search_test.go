@@ -66,6 +66,7 @@ func TestEveryKindIsRecordedOrExempt(t *testing.T) {
 		fsop.KindLock, fsop.KindLockCancel, fsop.KindUnlock, fsop.KindShare, fsop.KindUnshare, fsop.KindLockRelease, fsop.KindLockAnswer,
 		fsop.KindLockRenew, fsop.KindLockForget, fsop.KindKeepRemoved, fsop.KindVoteRoom, fsop.KindUpkeep,
 		fsop.KindUncover, fsop.KindPauseCovers,
+		fsop.KindRequire, fsop.KindSubmitProposal, // recorded: see approvals_test.go in package fsstate
 		fsop.KindChangeLedger, // recorded: see TestTheBadNight in package e2e
 	}
 	s.via = 0 // commands count for their signer, whoever passes them on

@@ -9,6 +9,17 @@ import (
 	"bfsd/replica/config"
 )
 
+// OperatorsWithKeys names the operators whose keys are in dir, and readable for this user.
+func OperatorsWithKeys(dir string, clients []config.Client) (names []string) {
+	for i := range clients {
+		c := &clients[i]
+		if c.Operator && unix.Access(filepath.Join(Client(dir, c), "key"), unix.R_OK) == nil {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
 // FindKey returns the key file in dir of the first client that fits, and whose key this user can
 // read. If there is none, it returns the path that the first one's key would have; "" if no client
 // fits.

@@ -1,0 +1,62 @@
+package proposal
+
+import (
+	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
+)
+
+func (t *text) snapshotSet(o *fsop.SnapshotSetCommand) {
+	for _, name := range o.Delete {
+		t.say("Delete the snapshot %s for good.", quoted(name))
+	}
+	if o.Create != "" {
+		t.say("Take the snapshot %s.", quoted(o.Create))
+	}
+	switch s := o.Schedule; {
+	case s == nil:
+	case s.Every == 0:
+		t.say("Take no more scheduled snapshots.")
+	default:
+		t.say("Take a snapshot every %s, and keep %d hourly, %d daily and %d weekly ones. Other scheduled snapshots are deleted.",
+			span(fsop.Interval(*s)), s.Hourly, s.Daily, s.Weekly)
+	}
+}
+
+// snapshot has the order of the replicas: the first field that is set counts.
+func (t *text) snapshot(o *fsop.SnapshotCommand) {
+	switch {
+	case o.Keep != "":
+		t.say("Keep the snapshot %s until it is deleted.", quoted(o.Keep))
+	case o.Directory != "":
+		t.say("Call the hidden directory of the snapshots %s.", quoted(o.Directory))
+	case o.Cancel:
+		t.say("Stop the running restore where it is.")
+	case o.Restore != nil:
+		t.restore(o.Restore)
+	}
+}
+
+func (t *text) restore(r *fsop.RestoreCommand) {
+	if r.To == "" {
+		t.say("Set %s and all below it back to the snapshot %s. Newer files and changes there are removed.", quoted(r.Path), quoted(r.Snapshot))
+	} else {
+		t.say("Copy %s of the snapshot %s to the new path %s.", quoted(r.Path), quoted(r.Snapshot), quoted(r.To))
+	}
+	if r.Open {
+		t.say("  WARNING: the files may come into an export that other machines use.")
+	}
+	t.say("  The snapshot %s is taken first.", quoted(r.Undo))
+}
+
+// span shows a length of time in the largest unit that divides it.
+func span(length fsop.Time) string {
+	for _, unit := range []struct {
+		length fsop.Time
+		name   string
+	}{{fsop.Day, "day"}, {fsop.Hour, "hour"}, {fsop.Minute, "minute"}} {
+		if length%unit.length == 0 {
+			return terminal.Count(int64(length/unit.length), unit.name)
+		}
+	}
+	return terminal.Count(int64(length/fsop.Second), "second")
+}
