@@ -161,7 +161,7 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	// Whoever reads only the first lines must not take a part of the history for all of it.
+	// A reader of only the first lines must not take a part of the history for all of it.
 	q.Begin = func(head *fsop.GetAuditLogResult) { tellGaps(p, head, rebuilds, q.Since) }
 	w, found, groups := bufio.NewWriterSize(p.stdout, 64<<10), 0, summary{}
 	unseen, isLink := slices.Clone(c.FrontEnd), false

@@ -8,8 +8,8 @@ import (
 
 const rebuildLayout = "backup restore at " + time.RFC3339Nano
 
-// Rebuild is the making of a cluster from a backup. What the old cluster did in between is neither
-// in the files nor in the audit log.
+// Rebuild is the making of a cluster from a backup. The old cluster's changes in between are
+// neither in the files nor in the audit log.
 type Rebuild struct {
 	Backup fsop.Time // of the last change in the backup
 	At     fsop.Time // by the clock of the operator's machine
