@@ -413,6 +413,26 @@ func TestAloneAPolicyOnlyRevokes(t *testing.T) {
 	}
 }
 
+func TestTheAuditLogNamesEachChangeOfAWriteOnceDirectory(t *testing.T) {
+	b := newBoard(t)
+	b.wants(fsop.OK, &fsop.Mkdir{Dir: b.run(&fsop.Resolve{Path: "/"}).(*fsop.LookupResult).Object, Name: "a"})
+	archive := fsop.Seal{Path: "/", After: fsop.Hour, Keep: 2557 * fsop.Day}
+	for _, seals := range [][]fsop.Seal{{archive}, {archive, {Path: "/a"}}, {}} {
+		b.together(&fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/"}, {Path: "/a"}}, Seals: &seals})
+	}
+	got := slices.DeleteFunc(b.records(fsop.SourceCommands), func(r string) bool { return !strings.Contains(r, "set: /") })
+	slices.Reverse(got)
+	want := []string{
+		"ann, ben: export-policy set: / is write-once, with seal_after 3600s and keep 2557d",
+		"ann, ben: export-policy set: /a is not write-once",
+		"ann, ben: export-policy set: / loses its seal_after 3600s and keep 2557d",
+		"ann, ben: export-policy set: /a is no exception any more",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the records are %q", got)
+	}
+}
+
 func TestEarlierLevelsKnowNoApprovals(t *testing.T) {
 	fs := withSettings(t, configured)
 	fs.Raise(fsop.LevelApprovals - 1)

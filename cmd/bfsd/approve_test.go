@@ -65,7 +65,7 @@ func TestEveryCommandWorksWithApproval(t *testing.T) {
 	}
 
 	approved(t, "snapshot restore first /home --to /copy", `Copy "/home" of the snapshot "first" to the new path "/copy"`)
-	approved(t, "snapshot schedule --every 1h --hourly 7", "every 1 hour, and keep 7 hourly")
+	approved(t, "snapshot schedule --every 1h --hourly 7", "every 1h, and keep 7 hourly")
 	approved(t, "snapshot directory .past", `".past"`)
 	approved(t, "snapshot delete first", `Delete the snapshot "first" for good`)
 	approved(t, "quota set --user 7 --max-files 5", "user 7", "5 for inodes")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/fsstate/internal/auditlog"
 	"bfsd/fsstate/internal/export"
 	"bfsd/fsstate/internal/layout"
 	"bfsd/fsstate/internal/posix"
@@ -34,6 +35,7 @@ func (t *Tables) SetPolicy(a *fsop.SetPolicy) *fsop.SetPolicyResult {
 	}
 	seals := t.Files.View().Seals()
 	if o.Seals != nil && t.Files.State.FeatureLevel >= fsop.LevelSeals {
+		t.Members.Command.Command = auditlog.PolicyChange{Version: p.Version, Before: seals, After: *o.Seals}
 		seals = *o.Seals
 		r.Failed, r.Status = t.findSeals(seals)
 	}

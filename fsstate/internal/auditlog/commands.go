@@ -57,7 +57,9 @@ func (t *Table) Command(c member.Command, before *fsop.Settings) {
 	case string:
 		say(true, "%s", o)
 	case *fsop.PolicyCommand:
-		say(true, "export-policy set: version %d", o.Replaces+1)
+		parts = []string{policyText(o.Replaces + 1)}
+	case PolicyChange:
+		parts = o.texts()
 	case *fsop.KeyCommand:
 		say(true, "key replace %s", former(o.Member).Name)
 	case *fsop.SettingsCommand:

@@ -1,5 +1,5 @@
 // Package proposal puts the signed commands of a proposal into plain words, for the operator who
-// approves it. Whoever wrote the proposal may want to deceive that person. So every field is shown,
+// approves it. The proposer may want to deceive that person. So every field is shown,
 // every name from it is quoted, and what has no words is refused. Start reading at describe.go.
 package proposal
 

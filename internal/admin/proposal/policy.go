@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/cluster/exports"
 )
 
 // policy shows the whole new policy, because the order of its entries counts, too.
@@ -39,9 +40,9 @@ func (t *text) policy(step fsop.Step, o *fsop.PolicyCommand) error {
 	return t.seals(step, o)
 }
 
-func (t *text) entries(exports []fsop.Export) (lines []string) {
-	for i := range exports {
-		e := &exports[i]
+func (t *text) entries(policy []fsop.Export) (lines []string) {
+	for i := range policy {
+		e := &policy[i]
 		access := either(e.ReadOnly, "read-only", "read and write")
 		lines = append(lines, fmt.Sprintf("%s, %s, %s, through %s, for %s", quoted(e.Path), access, users(e), t.frontEnds(e), machines(e)))
 	}
@@ -115,42 +116,33 @@ func (t *text) seals(step fsop.Step, o *fsop.PolicyCommand) error {
 	if now.Version != o.Replaces {
 		return Outdated(step)
 	}
-	find := func(seals []fsop.Seal, path string) *fsop.Seal {
-		if i := slices.IndexFunc(seals, func(s fsop.Seal) bool { return s.Path == path }); i >= 0 {
-			return &seals[i]
-		}
-		return nil
+	var paths []string
+	for _, s := range slices.Concat(now.Seals, *o.Seals) {
+		paths = append(paths, s.Path)
 	}
-	for _, next := range *o.Seals {
-		t.seal(next.Path, find(now.Seals, next.Path), &next)
-	}
-	for _, old := range now.Seals {
-		if find(*o.Seals, old.Path) == nil {
-			t.seal(old.Path, &old, nil)
-		}
+	slices.Sort(paths)
+	for _, path := range slices.Compact(paths) {
+		t.seal(quoted(path), exports.SealAt(now.Seals, path), exports.SealAt(*o.Seals, path))
 	}
 	return nil
 }
 
-// seal describes the rule of one directory, which either policy may lack.
-func (t *text) seal(path string, old, next *fsop.Seal) {
+// seal compares the rules that apply to a directory. They may be those of one above it, or nil.
+func (t *text) seal(dir string, old, next *fsop.Seal) {
 	times := func(s *fsop.Seal) string {
-		return fmt.Sprintf("files are sealed after %s, and kept for %s", span(s.After), span(s.Keep))
+		return fmt.Sprintf("files are sealed after %s, and kept for %s", exports.Period(s.After), exports.Period(s.Keep))
 	}
-	dir := quoted(path)
 	switch {
-	case old != nil && next != nil && old.After == next.After && old.Keep == next.Keep:
-		t.say("%s stays %s.", dir, either(old.Protects(), "write-once: "+times(old), "an exception, which is not write-once"))
-	case old.Protects() && next.Protects():
-		weaker := next.Keep < old.Keep || next.After > old.After
-		t.say("%s%s changes its times: %s. Until now, %s.", either(weaker, "WARNING: ", ""), dir, times(next), times(old))
-	case next.Protects():
+	case !old.Protects() && !next.Protects():
+		t.say("%s is not write-once, as before.", dir)
+	case !old.Protects():
 		t.say("%s becomes write-once: %s.", dir, times(next))
-	case old.Protects():
-		t.say("WARNING: %s stops being write-once by its own rule, so its files may be changed and removed. Until now, %s.", dir, times(old))
-	case next != nil:
-		t.say("WARNING: %s becomes an exception: its files may be changed and removed, also if a directory above it is write-once.", dir)
+	case !next.Protects():
+		t.say("WARNING: %s stops being write-once, so its files can be changed and removed. Until now, %s.", dir, times(old))
+	case old.After == next.After && old.Keep == next.Keep:
+		t.say("%s stays write-once: %s.", dir, times(old))
 	default:
-		t.say("%s is no exception any more: the rule of the directory above it applies.", dir)
+		weaker := next.Keep < old.Keep || next.After > old.After
+		t.say("%s%s gets other times: %s. Until now, %s.", either(weaker, "WARNING: ", ""), dir, times(next), times(old))
 	}
 }

@@ -2,7 +2,7 @@ package proposal
 
 import (
 	"bfsd/fsstate/fsop"
-	"bfsd/internal/base/terminal"
+	"bfsd/internal/cluster/exports"
 )
 
 func (t *text) snapshotSet(o *fsop.SnapshotSetCommand) {
@@ -18,7 +18,7 @@ func (t *text) snapshotSet(o *fsop.SnapshotSetCommand) {
 		t.say("Take no more scheduled snapshots.")
 	default:
 		t.say("Take a snapshot every %s, and keep %d hourly, %d daily and %d weekly ones. Other scheduled snapshots are deleted.",
-			span(fsop.Interval(*s)), s.Hourly, s.Daily, s.Weekly)
+			exports.Period(fsop.Interval(*s)), s.Hourly, s.Daily, s.Weekly)
 	}
 }
 
@@ -46,17 +46,4 @@ func (t *text) restore(r *fsop.RestoreCommand) {
 		t.say("  WARNING: the files may come into an export that other machines use.")
 	}
 	t.say("  The snapshot %s is taken first.", quoted(r.Undo))
-}
-
-// span shows a length of time in the largest unit that divides it.
-func span(length fsop.Time) string {
-	for _, unit := range []struct {
-		length fsop.Time
-		name   string
-	}{{fsop.Day, "day"}, {fsop.Hour, "hour"}, {fsop.Minute, "minute"}} {
-		if length%unit.length == 0 {
-			return terminal.Count(int64(length/unit.length), unit.name)
-		}
-	}
-	return terminal.Count(int64(length/fsop.Second), "second")
 }
