@@ -12,3 +12,6 @@ func (fs *FS) executeStep(via fsop.FrontEnd, args fsop.Args) fsop.Result {
 
 // RequiredOperators returns how many operators must sign a command that is not harmless.
 func (s *Snapshot) RequiredOperators() uint32 { return s.state.Required() }
+
+// RequiredOperators is that of a Snapshot.
+func (fs *FS) RequiredOperators() uint32 { return fs.state.Required() }
