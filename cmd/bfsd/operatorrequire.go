@@ -20,7 +20,7 @@ type operatorRequireCmd struct {
 func (operatorRequireCmd) Help() string {
 	return `From then on, the replicas execute a command only with the signatures of N operators, also this one. One operator adds --propose FILE to the command, and the others run bfsd approve FILE.
 
-One signature still suffices to take or keep a snapshot, to remove a gateway or a machine, to cancel a change of the replicas, and to enlarge the file system or the audit log. Whoever is root on most replicas stays above the rule, through bfsd rescue.`
+One signature still suffices to take or keep a snapshot, to remove a gateway or a machine, to cancel a change of the replicas, and to enlarge the file system or the audit log. Root on most replicas stays above the rule, through bfsd rescue.`
 }
 
 func (c operatorRequireCmd) checkFlags() error {

@@ -22,7 +22,7 @@ const (
 	ProposalSizeMax  = 2 * LedgerSizeMax // of its encoding
 	proposalStepsMax = 4
 
-	// ProposalLifetime is how long it can take effect. Whoever has the file must not be able to keep
+	// ProposalLifetime is how long it can take effect. The holder of the file must not be able to keep
 	// a deletion or a restore for another year.
 	ProposalLifetime = 7 * Day
 

@@ -3,8 +3,8 @@ package auditlog
 import "bfsd/fsstate/fsop"
 
 // While approvals are required, the operators' records leave only by age. They lie outside the
-// audit log's size, so they push out no others either. What bounds them instead is a number for each
-// day, beyond which an operator needs approval for harmless commands, too.
+// audit log's size, so they push out no others either. A number for each day bounds them instead:
+// beyond it, an operator needs approval for harmless commands, too.
 
 // todayMax bounds the chunks that HasRoomToday reads. It is enough for fifty busy operators.
 const todayMax = 256
