@@ -32,9 +32,11 @@ func (s *scene) fillLinks(perMiB int64, mib int) {
 	s.wait(10 * millisecond)
 }
 
-// confirms reports whether a message can tell replica 3 that a batch has committed.
+// confirms reports whether a message can tell replica 3 that a batch has committed. The primary's
+// STATUS alone cannot, and shows that it is alive.
 func (e envelope) confirms() bool {
-	return e.to.ID == 3 && e.is(wire.KindCommit, wire.KindDecided, wire.KindStatus)
+	backupsStatus := e.is(wire.KindStatus) && !e.fromPrimary()
+	return e.to.ID == 3 && (backupsStatus || e.is(wire.KindCommit, wire.KindDecided))
 }
 
 // fromPrimary reports whether the first primary has sent a message.
@@ -110,6 +112,14 @@ func TestFullLinksKeepAFaultyPrimaryBriefly(t *testing.T) {
 			s.fillLinks(100*millisecond, 10)
 			s.delay(never, envelope.fromPrimary)
 			replaced(s, (500+3*100)*millisecond)
+		},
+		"it dies while a request waits": func(s *scene) {
+			s.fillLinks(100*millisecond, 30)
+			s.delay(never, func(e envelope) bool { return e.proposes() && e.fromPrimary() })
+			s.ask(alice, s.all()...)
+			s.wait(200 * millisecond)
+			s.delay(never, envelope.fromPrimary)
+			s.mustReach(1, (500+3*100)*millisecond)
 		},
 		"its client leaves bodies": func(s *scene) {
 			s.linksNeed(100 * millisecond)
