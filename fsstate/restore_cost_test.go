@@ -61,7 +61,7 @@ func snapshotJobs(t *testing.T, files int) map[string]int {
 // share them, and ten times the files take up to thirty times the steps. That ends when each file is a
 // place of its own. From there on the cost is linear.
 func TestTheStepsOfRestoresAndDeletionsGrowAsTheFiles(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	keepPages(t)
 	const small, medium, factor = 300, 9000, 3
 	steps := map[int]map[string]int{}

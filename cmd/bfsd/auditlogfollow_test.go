@@ -118,7 +118,7 @@ func changeFiles(w *world.World, rng *rand.Rand) (stop func()) {
 }
 
 func TestAFollowerOutlastsOutagesWithoutAGapOrARepeat(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	world.Run(t, world.Options{Empty: true, Gateways: []string{"a"}, Operators: []string{"first", "last"}}, func(t *testing.T, w *world.World) {
 		rng := rand.New(rand.NewPCG(tier.Seed(t, 1), 0))
 		runIn(w, "audit policy --on --max-bytes 8MiB")

@@ -29,7 +29,7 @@ bfsd export-policy set policy.toml`
 const listRights = `tar -tvf - --acls --numeric-owner bfsd-backup/files | awk '{ print $1, $2, $6 }'`
 
 func TestThePageBringsFilesBackWithTheirRights(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	t.Parallel()
 	prereq.Root(t)
 	prereq.Program(t, "setfacl")

@@ -56,7 +56,7 @@ func quietly(t *testing.T, args ...string) (out string) {
 }
 
 func TestABackupWithoutTemporarySpaceFailsAtOnceAndItsAdviceWorks(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	small, roomy := smallDisk(t, 20), t.TempDir()
 	data := make([]byte, spaceFiles)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(data)
@@ -110,7 +110,7 @@ func TestABackupWithoutTemporarySpaceFailsAtOnceAndItsAdviceWorks(t *testing.T) 
 }
 
 func TestFilesThatCompressNeedLittleTemporarySpace(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	small, roomy := smallDisk(t, 20), t.TempDir()
 	var data []byte
 	for line := 0; len(data) < spaceFiles; line++ {
@@ -132,7 +132,7 @@ func TestFilesThatCompressNeedLittleTemporarySpace(t *testing.T) {
 }
 
 func TestSnapshotsNeedTheStatedTemporarySpace(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	const mib = spaceFiles >> 20
 	small, once, twice, roomy := smallDisk(t, mib/2), smallDisk(t, mib*5/4), smallDisk(t, mib*9/4), t.TempDir()
 	data := make([]byte, spaceFiles)

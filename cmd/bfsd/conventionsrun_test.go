@@ -62,7 +62,7 @@ var badWording = regexp.MustCompile(`(^|[^\w.,])1 (files|inodes|bytes|exports|re
 	`context (deadline|canceled)|i/o timeout|\bEOF\b|dial tcp|interrupted|%!`)
 
 func TestCommandsThatPrintDataPrintJSONAndTables(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	newSampleCluster(t)
 	tables := []string{"gateway list", "operator list", "key show", "machine list", "member list", "snapshot list", "quota show", "status", "du", "audit log"}
 	heading := regexp.MustCompile(`(?m)^ *[A-Z]+( +[A-Z]+)+$`)
@@ -95,7 +95,7 @@ func settings(t *testing.T) string {
 }
 
 func TestAChangeThatCannotBeUndoneAsksATerminal(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	bfsd := newSampleCluster(t)
 	// These ask only in situations that their own tests make.
 	asking := having(irreversible, "deploy", "snapshot schedule", "handles renew", "export-policy upgrade", "snapshot restore", "operator require", "approve")

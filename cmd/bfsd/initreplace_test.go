@@ -106,7 +106,7 @@ func (m *machines) awaitSettled(ids ...int) {
 // A machine fails for good and another replaces it, by the instructions that bfsd init --replace prints, while users
 // work. Afterwards the group survives the loss of another replica, so the new one fully takes part.
 func TestANewMachineTakesThePlaceOfADeadOne(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	m := deploy(t)
 	m.awaitSettled(0, 1, 2, 3)
 	root, c := harness.MountLibrary(t, m.nfs)

@@ -45,7 +45,7 @@ func upInWorkingDirectory(t *testing.T) {
 }
 
 func TestCommandsWithARevokedKeyEndAndSayWhy(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	upInWorkingDirectory(t)
 	home := t.TempDir()
 	for _, line := range []string{"operator add bob", "backup add-key offsite", "gateway add desk"} {

@@ -172,7 +172,7 @@ func parseWith(name, required []string, more ...string) parsedLine {
 
 // Users' scripts have the command lines that the help of the last release shows.
 func TestTheCommandLinesOfTheLastReleaseAreAccepted(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	pages := releasedHelp(t, releases.Last())
 	if len(pages) < 15 {
 		t.Fatalf("cli-help.txt has only %d commands", len(pages))

@@ -15,7 +15,7 @@ import (
 )
 
 func TestPutBackupAndResizePrintTheirResultsAsJSON(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	s, dir := harness.Local(t), t.TempDir()
 	harness.StartUp(s, dir)
 	t.Chdir(dir)

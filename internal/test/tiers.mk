@@ -23,6 +23,7 @@ first/commands:        RUN = $(RARE_GC) $(TEST) ./internal/test/e2e $(COMMANDS)
 %/libraries:           RUN = $(TEST) -p 2 $(LIBRARIES)
 %/commands:            RUN = $(TEST) $(COMMANDS)
 %/tools:               RUN = $(TEST) $(TOOLS)
+check/tools:           RUN = $(TEST) $(filter-out bfsd/internal/test/lint,$(TOOLS)) && $(TEST) ./internal/test/lint -run '$(NOT_IN_LINT)'
 %/worlds:              RUN = $(TEST) ./internal/test/worlds
 %/wirediff:            RUN = $(TEST) ./internal/test/wirediff
 %/faulty:              RUN = $(TEST) ./replica ./internal/server -tags byzantine -run 'Faulty|Corrupt|Misbehaviour|StatusTells'
@@ -91,6 +92,9 @@ TOOLS = $(shell go list ./bench/... ./internal/test/... | grep -vE '^bfsd/intern
 # The race detector is for the libraries with goroutines. Those of replica/sim share nothing, and only one test of fsstate has any.
 CONCURRENT = $(shell grep -rlE --include='*.go' '^\s+go \w|\.Go\b|sync\.(RW)?Mutex' deploy files fsstate internal nfs replica | xargs dirname | sed 's|^|bfsd/|')
 RACED = $(filter-out bfsd/fsstate bfsd/replica/sim,$(filter $(CONCURRENT),$(LIBRARIES)))
+
+# make lint runs all other tests of internal/test/lint, so the check does not repeat them.
+NOT_IN_LINT := TheWorkflowIsValid
 
 # The third tier divides large packages by their tests' names, so that an interruption loses little.
 FAULTS := FaultyReplica|Outage|Partition|HugeDirectory|FailsOver|MountWaits|MountOfFourReplicas|DuringACopy|OwnGateways|WasCutOff|HasLostALock

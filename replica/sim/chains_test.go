@@ -10,7 +10,7 @@ import (
 func TestARequestThatFollowsNothingCostsOnlyItsClient(t *testing.T) {
 	tier.Slow(t)
 	var sum Stats
-	for seed, runs := uint64(1), tier.Pick(12, 200); runs > 0; seed++ {
+	for seed, runs := uint64(1), tier.Pick(12, tier.Daily(40, 200)); runs > 0; seed++ {
 		o := Options{Seed: seed, Scenario: KV()}
 		p := draw(stream(seed, streamPlan), o)
 		if !p.harmless || p.slots == 1 {

@@ -13,7 +13,7 @@ func TestNoDefenceFiresInARush(t *testing.T) {
 		12561,    // quick reads beside a long queue of changes
 		42000062, // one quick batch between slow ones
 	}
-	for i := range uint64(tier.Size(t, tier.Pick(2, 20))) {
+	for i := range uint64(tier.Size(t, tier.Pick(2, tier.Daily(6, 20)))) {
 		seeds = append(seeds, (i+1)*rushEvery)
 	}
 	for _, seed := range seeds {

@@ -118,7 +118,7 @@ func fits(printed, truth string) bool {
 // Users go on during the search, which begins at some moment. With gaps, recording is off at times.
 func TestTheAuditLogIsThatOfANaiveModel(t *testing.T) {
 	tier.Slow(t)
-	for i := range uint64(tier.Pick(30, 300)) {
+	for i := range uint64(tier.Pick(30, tier.Daily(60, 300))) {
 		seed := tier.Seed(t, 1) + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m, gaps := &model{site: newSite(t, true), twin: newSite(t, true).fs, Rand: rand.New(rand.NewPCG(seed, 0))}, seed%3 == 0

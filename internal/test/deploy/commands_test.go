@@ -10,6 +10,7 @@ import (
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/testbin"
+	"bfsd/internal/test/tier"
 )
 
 var (
@@ -53,6 +54,7 @@ func documentedCommands(page string) (commands [][]string) {
 
 // bfsd has every command and flag that the documentation names. With --help it parses the rest of the line and does nothing.
 func TestDocumentedCommandsExist(t *testing.T) {
+	tier.Long(t)
 	binary := testbin.Bfsd(t)
 	understands := func(args ...string) (string, bool) {
 		out, err := exec.CommandContext(t.Context(), binary, append(args, "--help")...).CombinedOutput()

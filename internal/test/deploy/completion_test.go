@@ -113,7 +113,7 @@ func (s *terminalShell) checkLine(typed, want string) {
 }
 
 func TestCompletionInRealShells(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	const hostile = "x $(touch ran) `touch ran` ;'\"*&.toml"
 	dir := t.TempDir()
 	for _, file := range []string{"my file.toml", hostile, "data.txt", "data dir/inner.toml", "plain.txt"} {

@@ -57,7 +57,7 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 
 // promtool accepts the alert rules, and their unit tests pass.
 func TestAlertRules(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	promtool, dir := prereq.Program(t, "promtool"), t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS(deployDir+"prometheus")); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 // A tree is copied through a kernel mount, backed up while another is being copied, and restored as a new cluster.
 // Mounted beside the first, that shows the same files, modes, owners, links and times.
 func TestAKernelMountOfABackupShowsTheSameTree(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	s := harness.NewSite(t)
 	dir, fresh, archive := t.TempDir(), filepath.Join(t.TempDir(), "new"), filepath.Join(t.TempDir(), "backup.tar")

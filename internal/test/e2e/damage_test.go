@@ -22,7 +22,7 @@ import (
 // The mount shows correct files, whatever damage the store of a stopped replica suffers. The restarted replica gets the
 // others' state, votes, and reports the damage.
 func TestAReplicaProcessWithADamagedStoreComesBack(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	s := harness.Local(t)
 	dir := t.TempDir()

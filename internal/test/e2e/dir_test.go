@@ -19,7 +19,7 @@ import (
 // A listing that takes many READDIRs shows every unchanged name exactly once while others are added and removed (RFC
 // 1813 §3.3.16: cookies stay valid during changes).
 func TestAHugeDirectoryIsListedWholeWhileItChanges(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { listWhileItChanges(t, version) })

@@ -168,7 +168,7 @@ func TestJobsFinishAfterTheirDirectorysQuotaIsRaised(t *testing.T) {
 // The test acts as csi-driver-nfs does. Its controller makes and removes a volume's directory in a
 // mount of the class's share, and each node mounts that directory alone.
 func TestAMountedVolumeHasTheSizeOfItsClass(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	c := newCluster(harness.NewSite(t)).init("--gateways", "first,second").start()
 	secondPort := c.gatewayAt(1, c.program, "gateway")

@@ -14,7 +14,7 @@ import (
 
 // The export policy through a kernel mount.
 func TestAKernelMountOfExports(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { mountExports(t, version) })

@@ -19,7 +19,7 @@ import (
 // link and remove names. The kernel resends unanswered calls, many of which were executed. No program gets EEXIST or
 // ENOENT for its own changes.
 func TestAFrontEndFailsOverUnderLoad(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	for _, version := range []int{3, 4} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { testFailOver(t, version) })

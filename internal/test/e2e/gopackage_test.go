@@ -95,7 +95,7 @@ func main() {
 `
 
 func TestGoProgramWritesBesideALiarAndAKernelMountReads(t *testing.T) {
-	tier.Slow(t)
+	tier.Long(t)
 	takeTurn(t)
 	s, dir, o := harness.NewSite(t), t.TempDir(), newOutsider(t)
 	asProgram := strings.NewReplacer("package files_test", "package main", "func Example", "func main")

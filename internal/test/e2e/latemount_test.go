@@ -17,7 +17,7 @@ import (
 // After a power cut the client machine may be up long before the replicas. With the options and timeout of
 // deploy/mnt-bfsd.mount it mounts them once they are there.
 func TestAMountWaitsForReplicasThatStartLate(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	unit, err := os.ReadFile("../../../deploy/mnt-bfsd.mount")
 	if err != nil {

@@ -76,7 +76,7 @@ func startChanging(t *testing.T) *changing {
 }
 
 func TestAnInterruptedChangeOfReplicasIsMadeOnce(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	c := startChanging(t)
 	stale := c.elsewhere()

@@ -155,7 +155,7 @@ func (b *switchboard) loseAnswer(t *testing.T, op nfsv4.NfsOpnum4, call func() e
 // A gateway or replica is killed when it has executed a call of Linux's client by version 4, before the answer arrives. Another machine
 // then does what a second execution would spoil. The client repeats the call through another front end. At last everything is restarted.
 func TestACallHappensOnceAlthoughItsFrontEndIsKilled(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	takeTurn(t)
 	const port, replica = 12345, 1
 	c := newLab(t, 4).init().start().mountable()

@@ -16,7 +16,7 @@ import (
 
 // An idle lock or removed file must cost a whole cluster no more than its renewals.
 func TestAnIdleClientCostsAFewBatchesAMinute(t *testing.T) {
-	tier.Check(t)
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		minutes int // enough for some renewals
 		keep    func(idler)

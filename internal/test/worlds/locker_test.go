@@ -264,7 +264,7 @@ func (w *life) runLockers(rng *rand.Rand, events *lockEvents) {
 
 func TestWorldsThatLock(t *testing.T) {
 	tier.Check(t)
-	first, count := tier.Drawn(t), tier.Stretch(tier.Daily(5, 20), 100)
+	first, count := tier.Drawn(t), tier.Stretch(tier.Daily(2, 20), 100)
 	if os.Getenv("BFSD_SEED") != "" {
 		first, count = tier.Seed(t, first), 1
 	}

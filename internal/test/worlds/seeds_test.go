@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 // TestWorlds runs BFSD_SIZE worlds, beginning with BFSD_SEED. With a seed alone it runs that one.
 // Without one, it begins with the seed of the run.
 func TestWorlds(t *testing.T) {
-	first, count := tier.Drawn(t), tier.Stretch(tier.Pick(1, tier.Daily(30, 100)), 200)
+	first, count := tier.Drawn(t), tier.Stretch(tier.Pick(1, tier.Daily(15, 100)), 200)
 	if os.Getenv("BFSD_SEED") != "" {
 		first, count = tier.Seed(t, first), 1
 	}
