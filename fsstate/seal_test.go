@@ -279,3 +279,38 @@ func TestSealsAreDescribed(t *testing.T) {
 		t.Errorf("with a quota: %+v", r)
 	}
 }
+
+// A client can give each new file a second name in a directory that it later fills with junk.
+func TestAnExceptionFreesNoFileThatHasANameBesideIt(t *testing.T) {
+	for _, dirs := range [][2]string{{"junk", "records"}, {"records", "junk"}} {
+		w := newArchive(t)
+		w.sh("mkdir /a/once/" + dirs[0] + "; mkdir /a/once/" + dirs[1])
+		w.sh("write /a/once/records/f; ln /a/once/records/f /a/once/junk/f; mkdir /a/once/junk/d; write /a/once/junk/g; ln /a/once/junk/g /a/once/junk/d/g")
+		w.now += sealAfter
+		w.seal(sealOf("/a/once"), fsop.Seal{Path: "/a/once/junk"})
+		w.refuses(superuser, fsop.EPERM, &fsop.Write{Object: w.at("/a/once/records/f"), Data: []byte("x")})
+		w.refuses(superuser, fsop.EPERM, w.removing("/a/once/records/f"))
+		w.refuses(superuser, fsop.EPERM, w.removing("/a/once/junk/f")) // it would give the file a new ctime
+		w.sh("rm /a/once/junk/g; rm /a/once/junk/d/g")
+		w.sound()
+	}
+}
+
+func TestNoRestoreOfAnExceptionChangesAFileThatHasANameBesideIt(t *testing.T) {
+	for _, script := range []string{
+		"snapshot s; ln /a/once/records/f /a/once/junk/f",
+		"ln /a/once/records/f /a/once/junk/f; snapshot s; chmod 600 /a/once/records/f",
+		"ln /a/once/records/f /a/once/junk/f; ln /a/once/records/f /a/once/junk/g; snapshot s; rm /a/once/junk/g",
+	} {
+		w := newArchive(t)
+		w.sh("expire s; mkdir /a/once/junk; mkdir /a/once/records; write /a/once/records/f; " + script)
+		w.now += sealAfter
+		w.seal(sealOf("/a/once"), fsop.Seal{Path: "/a/once/junk"})
+		before := w.attr(w.at("/a/once/records/f"))
+		w.sh("restore /a/once/junk")
+		if d := cmp.Diff(before, w.attr(w.at("/a/once/records/f"))); d != "" {
+			t.Errorf("%s (-before +after):\n%s", script, d)
+		}
+		w.sound()
+	}
+}

@@ -6,11 +6,12 @@ import (
 
 	"bfsd/fsstate/fsop"
 	"bfsd/fsstate/internal/layout"
+	"bfsd/internal/base/tree"
 )
 
 // Invariant: if a file has a name at or below a Seal's directory, then all its names are below the
 // highest such directory. That directory held no file when it got its seal, and neither a link nor
-// a rename crosses the border of a seal. So any one name tells whether a file is sealed.
+// a rename crosses the border of a seal. Seals further down may be younger than its names, though.
 
 // WithSeals returns a policy with seals whose Dirs are set. Their directories stay in place, as
 // exported ones do.
@@ -31,8 +32,8 @@ func (v View) Seals() []fsop.Seal {
 	return v.State.Policy.Seals
 }
 
-// SealOf returns the seal that decides about an inode; nil if there is none. As with an export, it
-// reaches RegionDepthMax directories down.
+// SealOf returns the seal that decides about an inode's first name; nil if there is none. As with an
+// export, it reaches RegionDepthMax directories down.
 func (v View) SealOf(n *Inode) *fsop.Seal {
 	seals := v.Seals()
 	if len(seals) == 0 {
@@ -64,7 +65,39 @@ func (v View) SealedBy(n *Inode) *fsop.Seal {
 	if s := v.SealOf(n); s.Holds(n.Ctime, now) {
 		return s
 	}
-	return nil
+	if n.Parent != 0 {
+		return nil
+	}
+	return v.sealOfAnyName(n, holds)
+}
+
+// sealOfAnyName returns a seal that decides about a name of a hard-linked file, and holds it. Otherwise
+// an exception for a directory with junk would free each file that a client has linked there. If the
+// search is too long, any seal that would hold the file counts; there must be one.
+func (v View) sealOfAnyName(n *Inode, holds func(fsop.Seal) bool) (found *fsop.Seal) {
+	seals := v.Seals()
+	seen := make(map[uint64]bool)
+	v.Scan(NamesKey(n.Ino, 0), tree.Key{Hi: n.Ino, Lo: layout.SlotEntryMax}, func(k tree.Key, _ []byte) bool {
+		at := Inode{Parent: k.Lo &^ layout.SlotEntry}
+		for !seen[at.Parent] && len(seen) < RegionSearchMax {
+			dir := at.Parent
+			seen[dir] = true
+			if i := slices.IndexFunc(seals, func(s fsop.Seal) bool { return s.Dir == dir }); i >= 0 {
+				if holds(seals[i]) {
+					found = &seals[i]
+				}
+				break
+			}
+			if dir == layout.RootIno || !v.Inode(dir, &at) {
+				break
+			}
+		}
+		return found == nil && len(seen) < RegionSearchMax
+	})
+	if found == nil && len(seen) == RegionSearchMax {
+		return &seals[slices.IndexFunc(seals, holds)]
+	}
+	return found
 }
 
 // GetSeals answers fsop.GetSeals.

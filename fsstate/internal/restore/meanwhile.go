@@ -82,9 +82,11 @@ func anyTouched(v inodes.View) bool {
 	return v.FirstKeys(touchedKey(1), touchedKey(fsop.InoLast), 1) != nil
 }
 
-// keeps reports whether a user has changed a live inode since the restore began, and notes that.
+// keeps reports whether a user has changed a live inode since the restore began, or a seal holds it,
+// and notes that.
 func (j *restoring) keeps(n *inodes.Inode) bool {
-	if !j.touched || !j.View().Has(touchedKey(n.Ino)) {
+	changed := j.touched && j.View().Has(touchedKey(n.Ino))
+	if !changed && !j.isSealed(n) {
 		return false
 	}
 	j.note(fsop.RestoreKept, n)

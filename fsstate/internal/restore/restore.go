@@ -152,6 +152,9 @@ type restoring struct {
 	marks     *marking // nil: the restore uses none
 	touched   bool     // users have changed old inodes meanwhile
 	judge     *copyJudge
+
+	inException bool // it sets back a path below a seal's directory
+	searched    bool // it has looked for the seals of a file's names, which ends the step: see inodes.RegionSearchMax
 }
 
 // then returns the view of the snapshot.
@@ -173,11 +176,12 @@ func (t *Restorer) Continue() {
 		o.Path = o.To
 	}
 	j.names, _ = pathNames(o.Path)
+	j.inException = !j.elsewhere && slices.ContainsFunc(t.View().Seals(), func(s fsop.Seal) bool { return isBelow(o.Path, s.Path) })
 	if j.usesMarks() {
 		m, _ := get[marking](t.View(), markingKey)
 		j.marks = &m
 	}
-	for j.job.Wants = (inodes.Need{}); j.budget > 0 && !j.places.Spent(t.View()) && j.job.Wants == (inodes.Need{}) && j.job.Progress.State.Running(); j.budget-- {
+	for j.job.Wants = (inodes.Need{}); j.budget > 0 && !j.searched && !j.places.Spent(t.View()) && j.job.Wants == (inodes.Need{}) && j.job.Progress.State.Running(); j.budget-- {
 		j.act()
 	}
 	if j.marks != nil && j.job.Progress.State.Running() {

@@ -315,7 +315,7 @@ const linkedDone = 1 << 63
 // bringBack gives a directory a name for an old inode, and reads the live one into n. It reports
 // whether there was space.
 func (j *restoring) bringBack(dir *inodes.Inode, slot uint64, name string, old, n *inodes.Inode) bool {
-	now, linked := j.State.WallTime(), j.findLinked(dir, old, n) && j.sameSeal(dir, n)
+	now, linked := j.State.WallTime(), j.findLinked(dir, old, n) && j.sameSeal(dir, n) && !j.isSealed(n)
 	wanted := inodes.Need{Live: inodes.EntryCharge(name)}
 	if !linked {
 		wanted.Inodes, wanted.Used, wanted.Live = 1, old.Lists.Size(), wanted.Live+old.Lists.Size()
@@ -355,6 +355,15 @@ func (j *restoring) sameSeal(dir, n *inodes.Inode) bool {
 	}
 	j.budget -= inodes.RegionDepthMax / inodes.CostOfChange
 	return v.SealOf(dir) == v.SealOf(n)
+}
+
+// isSealed reports whether a file in an exception is sealed by a name outside it.
+func (j *restoring) isSealed(n *inodes.Inode) bool {
+	if !j.inException || n.Parent != 0 {
+		return false
+	}
+	j.searched = true
+	return j.View().SealedBy(n) != nil
 }
 
 // findLinked reads the live inode that stands for a hard-linked old one into n, and reports whether
