@@ -171,7 +171,9 @@ func (r *run) install(at place, s *source, old *fsop.Attr, build func(place) err
 		return build(at)
 	}
 	if old.UID == 0 && old.Mode == 0 && old.Mtime == old.Ctime { // unfinished, and not worth its space
-		r.discard(at, s)
+		if err := r.do(&fsop.Remove{Dir: at.dir.target, Name: at.name}); errors.Is(err, errSealed) {
+			return err
+		}
 		return build(at)
 	}
 	temporary := place{at.dir, fmt.Sprintf(".bfsd-put-%.16x", sha256.Sum256([]byte(at.name)))}
@@ -183,7 +185,11 @@ func (r *run) install(at place, s *source, old *fsop.Attr, build func(place) err
 	if err != nil {
 		return err
 	}
-	return r.do(&fsop.Rename{FromDir: at.dir.target, FromName: temporary.name, ToDir: at.dir.target, ToName: at.name})
+	err = r.do(&fsop.Rename{FromDir: at.dir.target, FromName: temporary.name, ToDir: at.dir.target, ToName: at.name})
+	if errors.Is(err, errSealed) {
+		r.discard(temporary, s) // before it is sealed, too
+	}
+	return err
 }
 
 // write makes a complete copy under a new name, or none.
