@@ -310,3 +310,20 @@ func TestOnlyAProposalIsReadOrReplaced(t *testing.T) {
 		c.says(CheckProposalPath(path), "choose another name")
 	}
 }
+
+func TestARefusedRestoreNamesTheSealAsItsCause(t *testing.T) {
+	c := newGuardedCouncil(t)
+	c.approve(c.proposeSnapshots(fsop.SnapshotSetCommand{Create: "a"}))
+	c.approve(c.propose(func() error {
+		seals := []fsop.Seal{{Path: "/", After: fsop.Hour, Keep: fsop.Day}}
+		_, err := c.ann.sendPolicy("", &fsop.PolicyCommand{Exports: []fsop.Export{{Path: "/"}}, Seals: &seals})
+		return err
+	}))
+	command := fsop.AppendValue(nil, &fsop.SnapshotCommand{Replaces: 1, Restore: &fsop.RestoreCommand{Snapshot: "a", Path: "/", Undo: "undo"}})
+	restore := c.propose(func() error {
+		_, err := invoke[*fsop.CommandSnapshotsResult](c.ann, &fsop.CommandSnapshots{Command: command, Signature: c.ann.sign(fsop.SnapshotCommandDomain, command)})
+		return err
+	})
+	c.bob.Sign(restore)
+	c.says(c.bob.Submit(restore), "it would change a write-once directory")
+}

@@ -54,7 +54,7 @@ var reasons = map[refusal]string{
 	{fsop.KindCommandSnapshots, fsop.ENOENT}:    "its snapshot is gone, perhaps by the schedule, or a path does not exist",
 	{fsop.KindCommandSnapshots, fsop.ENOTEMPTY}: "another restore has not ended",
 	{fsop.KindCommandSnapshots, fsop.EXDEV}:     "files would come into another export, which needs --force",
-	{fsop.KindCommandSnapshots, fsop.EPERM}:     "it would change a write-once directory, or its proposer is no operator any more",
+	{fsop.KindCommandSnapshots, fsop.EROFS}:     "it would change a write-once directory, which only takes copies with --to",
 	{fsop.KindSetSettings, fsop.ENOENT}:         "that member has been removed already",
 	{fsop.KindSetSettings, fsop.ENOSPC}:         "the files exceed the new size",
 	{fsop.KindSetSettings, fsop.EINVAL}:         "the cluster must keep more operators than it requires, and a member needs a valid name and key",
