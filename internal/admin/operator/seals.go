@@ -32,7 +32,7 @@ func (o *Operator) seals() (*fsop.GetSealsResult, error) {
 }
 
 // changedSeals returns the seals that a file asks for; nil if they are those in force. Unless open
-// is set, it refuses to end a protection.
+// is set, it refuses to end or shorten a protection.
 func (o *Operator) changedSeals(file string, now *fsop.Policy, wanted []config.Export, open bool) (*[]fsop.Seal, error) {
 	before, err := o.seals()
 	if errors.Is(err, fsop.ErrNotUpgraded) && len(exports.Seals(wanted, nil, nil)) == 0 {
@@ -49,6 +49,10 @@ func (o *Operator) changedSeals(file string, now *fsop.Policy, wanted []config.E
 		return nil, fmt.Errorf("%s would let clients change and remove the sealed files in %s; nothing has changed. "+
 			"An entry inherits nothing, so give that directory an [[export]] with seal_after and keep. If it should not be write-once, add --force",
 			file, terminal.Quote(dir))
+	}
+	if dir := exports.Shortened(before.Seals, seals); dir != "" && !open {
+		return nil, fmt.Errorf("%s would shorten keep for %s from %s to %s, so that clients can change and remove older files; nothing has changed. If you want that, add --force",
+			file, terminal.Quote(dir), exports.Period(exports.SealAt(before.Seals, dir).Keep), exports.Period(exports.SealAt(seals, dir).Keep))
 	}
 	return &seals, nil
 }

@@ -81,6 +81,17 @@ func Unsealed(before, after []fsop.Seal) string {
 	return ""
 }
 
+// Shortened returns a directory that stays write-once, but keeps its files for less time; "" if there is none.
+func Shortened(before, after []fsop.Seal) string {
+	for _, s := range slices.Concat(before, after) {
+		old, next := SealAt(before, s.Path), SealAt(after, s.Path)
+		if old.Protects() && next.Protects() && next.Keep < old.Keep {
+			return s.Path
+		}
+	}
+	return ""
+}
+
 // Period writes a time as a policy file has it, such as 2557d or 1h30m.
 func Period(t fsop.Time) string {
 	if t%fsop.Day == 0 {
