@@ -36,6 +36,7 @@ func TestAdviceDoesNoHarm(t *testing.T) {
 		{"TLS", tlsAdvice},
 		{"a replica has lost its key", lostKey},
 		{"a machine is gone", lostMachine},
+		{"approvals", approvalAdvice},
 	} {
 		passed := t.Run(situation.name, func(part *testing.T) {
 			o.t = part
@@ -389,4 +390,18 @@ func lostMachine(o *obedient) {
 	// The key now lies with the data. Without --dir, it must not seem lost.
 	o.do("systemctl stop bfsd-replica@0; bfsd fsck --config /etc/bfsd/cluster.toml --id 0 | grep 'is sound'")
 	o.fail("bfsd replica --config /etc/bfsd/cluster.toml --id 0").command("systemctl start").obey()
+}
+
+func approvalAdvice(o *obedient) {
+	const second = `--yes --key "$(cat /root/second)"`
+	o.do("bfsd operator add ann; bfsd operator add ben; ls operator-*/key | tail -n 1 >/root/second")
+	o.help("operator").command("bfsd operator require").and("2").obey()
+	o.help("operator add").command("bfsd operator make-key").and("--help").obey()
+	made := o.fail("bfsd operator add eve").command("bfsd operator make-key --output").obey()
+	_, public, _ := strings.Cut(strings.TrimSpace(made.text), "--public ")
+	proposed := o.help("operator make-key").command("bfsd operator add --public").and(public + " eve --propose /root/eve").obey()
+	proposed.command("bfsd approve").and(second).obey()
+	allow := o.source().command("bfsd export-policy allow --propose").with("FILE", "/root/allow")
+	allow.and("--front-end gateway --export / --nfs-clients 192.0.2.0/24").obey()
+	o.do("bfsd operator require 1 --propose /root/end; bfsd approve /root/end " + second)
 }
