@@ -10,7 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/fsstate/internal/inodes"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/tier"
 )
 
 const (
@@ -313,4 +315,21 @@ func TestNoRestoreOfAnExceptionChangesAFileThatHasANameBesideIt(t *testing.T) {
 		}
 		w.sound()
 	}
+}
+
+// A search through all its names would be too long, and the file would count as sealed.
+func TestASealCostsAFileElsewhereNoSearch(t *testing.T) {
+	tier.Long(t)
+	w := newArchive(t)
+	f := w.at("/free/f")
+	const depth = 2000
+	for i := range inodes.RegionSearchMax/depth + 1 {
+		dir := w.at("/free")
+		for range depth {
+			dir = w.mkdir(superuser, dir, fmt.Sprint(i), 0o755)
+		}
+		must[*fsop.LinkResult](w, superuser, &fsop.Link{Object: f, Dir: dir, Name: "f"})
+	}
+	w.now += sealAfter
+	w.write(superuser, f, 0, "new")
 }

@@ -192,7 +192,7 @@ var otherNames = map[string]string{
 
 // outdatedWords are older names, and words that only this project has used.
 var outdatedWords = regexp.MustCompile(`bfsd (export|import|log|log-policy)([ ,.;:]|$)|--(seal|via|out|bytes|files|member|machines|overwrite|open)\b|` +
-	`(?i)\b(sealed|seals|processors?|history|stands? still|admits?|an order|room for)\b|\bauthority('s)? [^(b]`)
+	`(?i)\b(sealed keys?|keys? (is|are) sealed|seals (a|the) key|processors?|history|stands? still|admits?|an order|room for)\b|\bauthority('s)? [^(b]`)
 
 // namesCertifiedHosts reports whether a flag is for the hosts of bfsd machine add, and so no former name of --nfs-clients.
 func namesCertifiedHosts(command, flag string) bool {

@@ -35,9 +35,15 @@ func (v View) Seals() []fsop.Seal {
 // SealOf returns the seal that decides about an inode's first name; nil if there is none. As with an
 // export, it reaches RegionDepthMax directories down.
 func (v View) SealOf(n *Inode) *fsop.Seal {
+	s, _ := v.sealAbove(n)
+	return s
+}
+
+// sealAbove is SealOf. outside says that no seal is above the name, however far.
+func (v View) sealAbove(n *Inode) (_ *fsop.Seal, outside bool) {
 	seals := v.Seals()
 	if len(seals) == 0 {
-		return nil
+		return nil, true
 	}
 	at := Inode{Parent: n.Ino}
 	if n.Type != fsop.TypeDirectory {
@@ -46,13 +52,13 @@ func (v View) SealOf(n *Inode) *fsop.Seal {
 	for range RegionDepthMax {
 		dir := at.Parent
 		if i := slices.IndexFunc(seals, func(s fsop.Seal) bool { return s.Dir == dir }); i >= 0 {
-			return &seals[i]
+			return &seals[i], false
 		}
 		if dir == layout.RootIno || !v.Inode(dir, &at) {
-			break
+			return nil, true
 		}
 	}
-	return nil
+	return nil, false
 }
 
 // SealedBy returns the seal that holds a file at the time of the last change; nil if none does.
@@ -62,10 +68,11 @@ func (v View) SealedBy(n *Inode) *fsop.Seal {
 	if n.Type == fsop.TypeDirectory || n.Removed || !slices.ContainsFunc(v.Seals(), holds) { // files in use need no walk
 		return nil
 	}
-	if s := v.SealOf(n); s.Holds(n.Ctime, now) {
+	s, outside := v.sealAbove(n)
+	if s.Holds(n.Ctime, now) {
 		return s
 	}
-	if n.Parent != 0 {
+	if outside || n.Parent != 0 { // by the invariant, its other names are outside, too
 		return nil
 	}
 	return v.sealOfAnyName(n, holds)
