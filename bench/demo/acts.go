@@ -20,6 +20,7 @@ type demo struct {
 	printer
 	cluster *cluster
 	files   files
+	record  record
 	faulty  int // the first primary; it is also the liar, so that only one replica is faulty
 }
 
@@ -32,7 +33,7 @@ func run(ctx context.Context, bfsd string, out io.Writer) (err error) {
 	defer func() { err = errors.Join(err, c.remove()) }()
 
 	d := &demo{printer: printer{out}, cluster: c, files: files{addr: c.nfs}}
-	for _, act := range []func(context.Context) error{d.start, d.killPrimary, d.lie, d.killAll} {
+	for _, act := range []func(context.Context) error{d.start, d.fileRecord, d.killPrimary, d.lie, d.killAll, d.removeRecord} {
 		limited, cancel := context.WithTimeout(ctx, actTimeout)
 		err := act(limited)
 		cancel()
@@ -59,7 +60,7 @@ func (d *demo) start(ctx context.Context) error {
 }
 
 func (d *demo) killPrimary(ctx context.Context) (err error) {
-	d.heading("1 of 3: The primary is killed")
+	d.heading("1 of 4: The primary is killed")
 	if d.faulty, err = d.cluster.primary(ctx); err != nil {
 		return err
 	}
@@ -79,7 +80,7 @@ func (d *demo) killPrimary(ctx context.Context) (err error) {
 }
 
 func (d *demo) lie(ctx context.Context) error {
-	d.heading("2 of 3: A replica lies")
+	d.heading("2 of 4: A replica lies")
 	d.sayf("Replica %d comes back with its real key, and falsifies every answer. "+
 		"(This takes a special build: the released program cannot lie.)", d.faulty)
 	written, err := d.files.writeDuring(ctx, func(ctx context.Context) error {
@@ -112,7 +113,7 @@ func (d *demo) lie(ctx context.Context) error {
 }
 
 func (d *demo) killAll(ctx context.Context) error {
-	d.heading("3 of 3: All are killed at once")
+	d.heading("3 of 4: All are killed at once")
 	d.sayf("The four replicas and the gateway get kill -9. They start again from their disks, all honest.")
 	written, err := d.files.writeDuring(ctx, func(ctx context.Context) error {
 		if err := kill(d.cluster.processes[:]); err != nil {

@@ -61,6 +61,7 @@ func TestAllFilesSurviveTheThreeFaults(t *testing.T) {
 	wantMatches(t, out, `bfsd status\n\| \S`, 3)
 	wantMatches(t, out, ` 0 right, +[1-9]\d* wrong`, 1)
 	wantMatches(t, out, honestRow, replicas-1)
+	wantMatches(t, out, `(?s)Operation not permitted.*reason=sealed.*until[\s|]+\d{4}-\d\d-\d\d`, 1)
 	wantMatches(t, out, `.{81}`, 0)
 }
 
@@ -88,7 +89,7 @@ func TestTheReleasedProgramLacksTheSwitchForFaults(t *testing.T) {
 func TestAnInterruptedDemoLeavesNothingBehind(t *testing.T) {
 	tier.Long(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	running := &harness.LineWatch{Line: "== 1 of 3: The primary is killed ==", Seen: make(chan struct{})}
+	running := &harness.LineWatch{Line: "== 1 of 4: The primary is killed ==", Seen: make(chan struct{})}
 	go func() {
 		defer cancel()
 		select {
