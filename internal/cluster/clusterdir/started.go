@@ -2,11 +2,11 @@ package clusterdir
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
-	"os/user"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -15,6 +15,7 @@ import (
 
 	"bfsd/internal/base/atomicfile"
 	"bfsd/internal/base/terminal"
+	"bfsd/internal/base/users"
 	"bfsd/replica/auth"
 )
 
@@ -96,11 +97,10 @@ func (s started) command(args ...string) string {
 }
 
 func userName(uid uint32) string {
-	number := strconv.FormatUint(uint64(uid), 10)
-	if u, err := user.LookupId(number); err == nil {
-		return u.Username
+	if name, err := users.ID(context.Background(), "-un", users.Number(uid)); err == nil {
+		return name
 	}
-	return number
+	return strconv.FormatUint(uint64(uid), 10)
 }
 
 // upStarted is the record of bfsd up, beside cluster.toml.

@@ -1,39 +1,30 @@
 package groups
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"strconv"
 	"strings"
-	"time"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/users"
 )
 
 // LookUp returns all groups of a user, or nil and an error.
 type LookUp func(ctx context.Context, uid uint32) ([]uint32, error)
 
-// Machine returns the look-up of this machine. It runs id(1), because only the C library knows all
-// sources in nsswitch.conf, such as LDAP and SSSD, and bfsd is linked without it.
+// Machine returns the look-up of this machine.
 func Machine() (LookUp, error) {
-	id, err := exec.LookPath("id")
-	if err != nil {
+	if _, err := exec.LookPath("id"); err != nil {
 		return nil, fmt.Errorf("looking up groups needs the program id of coreutils: %w", err)
 	}
 	return func(ctx context.Context, uid uint32) ([]uint32, error) {
-		cmd := exec.CommandContext(ctx, id, "-G", fmt.Sprintf("%+d", uid)) // without the sign it could be another user's name
-		cmd.WaitDelay = time.Second
-		out, err := cmd.Output()
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-			err = fmt.Errorf("%w: %s", errors.Join(err, ctx.Err()), bytes.TrimSpace(exit.Stderr))
-		}
+		out, err := users.ID(ctx, "-G", users.Number(uid))
 		if err != nil {
-			return nil, fmt.Errorf("running %v: %w", cmd, err)
+			return nil, err
 		}
-		return parse(string(out))
+		return parse(out)
 	}, nil
 }
 
