@@ -33,7 +33,7 @@ func (c exportPolicyUpgradeCmd) operate(p *process, o *operator.Operator) error 
 	keep := map[string][]string{}
 	for _, flag := range c.Keep {
 		frontEnd, hosts, _ := strings.Cut(flag, "=")
-		keep[frontEnd] = append(keep[frontEnd], strings.Split(hosts, ",")...)
+		keep[frontEnd] = append(keep[frontEnd], strings.Split(strings.ReplaceAll(hosts, " ", ""), ",")...)
 	}
 	_, err := o.Clients() // fails within --timeout, which a silent replica's status would outlast
 	if err != nil {

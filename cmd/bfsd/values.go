@@ -31,7 +31,11 @@ func parserOf[T any](read func(string) (T, error)) kong.Option {
 		if err != nil {
 			return err
 		}
-		value, err := read(token.String())
+		text := token.String()
+		if v := c.Value; v.Flag != nil && v.IsSlice() && v.Tag.Sep == ',' { // people type a space after a comma
+			text = strings.TrimSpace(text)
+		}
+		value, err := read(text)
 		target.Set(reflect.ValueOf(value))
 		return err
 	}))

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"bfsd/internal/base/exit"
+	"bfsd/internal/test/kit"
 )
 
 func TestLogLevelsHaveTheirUsualNames(t *testing.T) {
@@ -16,5 +18,38 @@ func TestLogLevelsHaveTheirUsualNames(t *testing.T) {
 	code, _, errs := cliRun(t, "wait", "--log-level", "loud")
 	if code != exit.Usage || !strings.Contains(errs, "write DEBUG, INFO, WARN or ERROR") {
 		t.Errorf("an unknown level exits with %d: %s", code, errs)
+	}
+}
+
+func TestListsMayHaveSpacesAfterTheirCommas(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), " a, b")
+	cliOK(t, "init", "--dir", dir, "--max-bytes", "64MiB", "--hosts", "a, b, c, d", "--gateways", "desk, laptop", "--nfs-clients", "10.0.0.0/8, 192.168.0.0/16")
+	file := kit.Read(t, filepath.Join(dir, "cluster.toml"))
+	if !strings.Contains(file, "'192.168.0.0/16'") || !strings.Contains(file, "'laptop'") {
+		t.Errorf("cluster.toml lacks the second network or gateway:\n%s", file)
+	}
+}
+
+func TestABackupIsNotNamedForWhatItIsNot(t *testing.T) {
+	for _, name := range []string{"b.tar.xz", "B.TBZ2", "b.zip", "b.tar.zst.gpg"} {
+		code, _, errs := cliRun(t, "backup", "create", "--output", filepath.Join(t.TempDir(), name))
+		if code != exit.Usage || !strings.Contains(errs, "cannot write a "+filepath.Ext(name)) {
+			t.Errorf("--output %s exits with %d: %s", name, code, errs)
+		}
+	}
+}
+
+// The stand-in for id answers as the real one does for a user from LDAP.
+func TestUsersAreThoseThatIdKnows(t *testing.T) {
+	if uid, err := userNumber("root"); uid != 0 || err != nil {
+		t.Errorf("root is %d: %v", uid, err)
+	}
+	dir := t.TempDir()
+	kit.Write(t, filepath.Join(dir, "id"), "#!/bin/sh\n[ \"$*\" = '-u -- ann.lee' ] && echo 20417\n", 0o755)
+	t.Setenv("PATH", dir)
+	for user, want := range map[string]uint32{"ann.lee": 20417, "77": 77, "--help": 0, "bob": 0} {
+		if uid, err := userNumber(user); uid != want || (err == nil) != (want != 0) {
+			t.Errorf("%s is %d, want %d: %v", user, uid, want, err)
+		}
 	}
 }

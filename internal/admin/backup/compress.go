@@ -18,7 +18,7 @@ import (
 // compression is a format that people give archives. Those without functions are only named.
 type compression struct {
 	name     string // of its program
-	magic    string
+	begins   func(head []byte) bool
 	suffixes []string
 	reader   func(io.Reader) (io.Reader, error)
 	writer   func(io.Writer) (io.WriteCloser, error)
@@ -29,7 +29,7 @@ const windowMax = 128 << 20
 
 var compressions = []compression{
 	{
-		"gzip", "\x1f\x8b",
+		"gzip", magic("\x1f\x8b"),
 		[]string{".gz", ".tgz"},
 		func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) },
 		func(w io.Writer) (io.WriteCloser, error) {
@@ -39,24 +39,38 @@ var compressions = []compression{
 		},
 	},
 	{
-		"zstd", "\x28\xb5\x2f\xfd",
-		[]string{".zst", ".tzst"},
+		"zstd", isZstd,
+		[]string{".zst", ".tzst", ".zstd"},
 		func(r io.Reader) (io.Reader, error) { // without goroutines it needs no Close
 			return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowMax))
 		},
 		func(w io.Writer) (io.WriteCloser, error) { return zstd.NewWriter(w) },
 	},
-	{name: "pzstd", magic: "\x50\x2a\x4d\x18"},
-	{name: "xz", magic: "\xfd7zX"},
-	{name: "bzip2", magic: "BZh"},
-	{name: "lz4", magic: "\x04\x22\x4d\x18"},
+	{name: "xz", begins: magic("\xfd7zX")},
+	{name: "bzip2", begins: magic("BZh")},
+	{name: "lz4", begins: magic("\x04\x22\x4d\x18")},
+}
+
+// foreignSuffixes promise a compression or an encryption that bfsd cannot give.
+var foreignSuffixes = []string{
+	".xz", ".txz", ".lzma", ".tlz", ".lz", ".lzo", ".lz4", ".bz2", ".tbz", ".tbz2", ".br", ".z", ".taz", ".gzip", ".zip", ".7z", ".rar",
+	".gpg", ".pgp", ".asc", ".age", ".enc",
 }
 
 const magicMax = 4
 
+// isZstd asks the library, which also knows the frames that it skips, as pzstd writes them.
+func isZstd(head []byte) bool {
+	return len(head) == magicMax && !errors.Is(new(zstd.Header).Decode(head), zstd.ErrMagicMismatch)
+}
+
+func magic(prefix string) func([]byte) bool {
+	return func(head []byte) bool { return bytes.HasPrefix(head, []byte(prefix)) }
+}
+
 func compressionOf(head []byte) *compression {
 	for i, c := range compressions {
-		if bytes.HasPrefix(head, []byte(c.magic)) {
+		if c.begins(head) {
 			return &compressions[i]
 		}
 	}
@@ -76,6 +90,14 @@ func compressionFor(name string) *compression {
 		if slices.Contains(c.suffixes, strings.ToLower(filepath.Ext(name))) {
 			return &compressions[i]
 		}
+	}
+	return nil
+}
+
+// CheckName refuses a name for an archive that its contents would belie.
+func CheckName(name string) error {
+	if suffix := filepath.Ext(name); slices.Contains(foreignSuffixes, strings.ToLower(suffix)) {
+		return fmt.Errorf("bfsd cannot write a %s file: end the name in .tar, .tar.gz or .tar.zst, or pipe --output - into the program that can", suffix)
 	}
 	return nil
 }

@@ -36,6 +36,18 @@ func TestCompressedBackupsAreReadToTheirEnd(t *testing.T) {
 	}
 }
 
+// pzstd puts a frame that readers skip before each of its own.
+func TestAnArchiveMayBeginWithASkippableFrame(t *testing.T) {
+	b := newBuild(t)
+	out := bytes.NewBufferString("\x50\x2a\x4d\x18\x04\x00\x00\x00size")
+	if err := Compress(out, "b.tar.zst", func(w io.Writer) error { _, err := w.Write(archive(t, b.fs)); return err }); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := Read(out, Options{}); err != nil || got.State.Root() != b.fs.Root() {
+		t.Errorf("another state: %v", err)
+	}
+}
+
 func TestAnotherCompressionIsNamedAndIsNoDamage(t *testing.T) {
 	if _, err := Read(strings.NewReader("\xfd7zXZ\x00"), Options{}); err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "xz -dc") {
 		t.Errorf("the error is %v", err)

@@ -78,6 +78,9 @@ func (c Create) Run(ctx context.Context) (_ *Created, err error) {
 	if err := fsop.CheckSnapshotName(c.Snapshot); c.Snapshot != "" && err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--snapshot %q: %w", c.Snapshot, err))
 	}
+	if err := backup.CheckName(c.Output); err != nil {
+		return nil, exit.With(exit.Usage, fmt.Errorf("--output: %w", err))
+	}
 	c.givenOutput = c.Output
 	if c.Force && c.Output != "-" {
 		c.Output, err = followOwnLinks(c.Output, c.Tell)

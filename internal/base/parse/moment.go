@@ -7,8 +7,10 @@ import (
 )
 
 // Moment reads a time, such as 2h (ago), 14:30 (the last one), yesterday or 2027-01-31 14:30:05,
-// in now's zone unless it has one, or the time in a snapshot's name. It returns the first and the last instant that the text means.
-func Moment(text string, now time.Time) (first, last time.Time, err error) {
+// in now's zone unless it has one, or the time in a snapshot's name, or as another program prints it. It returns the first and the
+// last instant that the text means.
+func Moment(typed string, now time.Time) (first, last time.Time, err error) {
+	text := inOurForm(typed, now)
 	if ago, err := Duration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-ago), now.Add(-ago), nil
 	}
@@ -26,7 +28,7 @@ func Moment(text string, now time.Time) (first, last time.Time, err error) {
 			return first, last, nil
 		}
 	}
-	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, yesterday, 2027-01-31 or '2027-01-31 14:30', perhaps followed by UTC, +0100 or this machine's zone", text)
+	return first, last, fmt.Errorf("%.60q is not a time: write 2h, 14:30, yesterday, 2027-01-31 or '2027-01-31 14:30', perhaps followed by UTC, +0100 or this machine's zone", typed)
 }
 
 // Until reads the end of a span that begins with since, which may be empty. A time of day is
@@ -53,7 +55,7 @@ func dated(text string, now time.Time) (first, last time.Time, ok bool) {
 	if len(text) > len(time.DateOnly) && text[len(time.DateOnly)] == 'T' {
 		text = strings.Replace(text, "T", " ", 1)
 	}
-	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second, " 15:04:05Z07:00": time.Second} {
+	for clock, length := range map[string]time.Duration{"": 0, " 15:04": time.Minute, " 15:04:05": time.Second} {
 		layout := time.DateOnly + clock
 		t, err := time.ParseInLocation(layout, text, now.Location())
 		switch {

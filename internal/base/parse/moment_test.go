@@ -28,6 +28,42 @@ func TestMoments(t *testing.T) {
 	}
 }
 
+func TestTimesThatOtherProgramsPrint(t *testing.T) {
+	now := time.Date(2027, 1, 31, 9, 0, 0, 0, time.FixedZone("CET", 3600))
+	const want = "2027-01-05 14:30:05"
+	for text, want := range map[string]string{
+		"Tue Jan  5 14:30:05 CET 2027":        want, // date
+		"Tue Jan  5 02:30:05 PM CET 2027":     want,
+		"Tue 05 Jan 2027 01:30:05 PM UTC":     want,
+		"Tue  5 Jan 14:30:05 CET 2027":        want,
+		"Tue Jan  5 10:30:05 -03 2027":        want,
+		"Tue, 05 Jan 2027 14:30:05 +0100":     want,
+		"2027-01-05T14:30:05,123456789+01:00": want,
+		"2027-01-05 13:30:05+00:00":           want,
+		"2027-01-05T14:30+01:00":              "2027-01-05 14:30:00",
+		"Tue Jan  5 12:30:05 AM CET 2027":     "2027-01-05 00:30:05",
+		"@1799155805":                         want,
+		"@1799155805.25\n":                    want,
+		"Jan 05 14:30:05":                     want, // journalctl
+		"Jan 05 14:30:05.123456":              want,
+		"Dec 24 14:30:05":                     "2026-12-24 14:30:05",
+		"2027-01-05T14:30:05+0100":            want,
+		"Tue 2027-01-05 13:30:05 UTC":         want,
+		"now":                                 "2027-01-31 09:00:00",
+		"2027-01-05 14:30:05+01":              want, // psql
+
+		"Tue Jan  5 14:30:05 PST 2027": "", "Feb 30 14:30:05": "", "Jan 05 14:30:05 PM": "", "@99999999999999": "", "@": "", "Tue": "",
+	} {
+		got := ""
+		if first, _, err := Moment(text, now); err == nil {
+			got = first.In(now.Location()).Format(time.DateTime)
+		}
+		if got != want {
+			t.Errorf("%q is %q, want %q", text, got, want)
+		}
+	}
+}
+
 func TestUntilATimeThatIsStillToCome(t *testing.T) {
 	noon := time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
 	for since, want := range map[string]string{"": "31 18:00", "9:00": "31 18:00", "2d": "31 18:00", "17:00": "30 18:00"} {
