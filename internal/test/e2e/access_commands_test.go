@@ -156,6 +156,7 @@ var otherCommands = []string{
 	"deploy", "du", "top", "completion", "machine list", "operator list", "handles renew",
 	"export-policy upgrade",                      // only for a cluster of an earlier release: see TestAnUpgradeClosesAGatewayAndKeepsItsMounts
 	"set-aside", "rescue begin", "rescue finish", // a rescue takes effect by restarts: see TestThePageOfRecovery in ../deploy
+	"operator require", "operator make-key", "approve", // only with several operators: see approve_test.go in cmd/bfsd
 }
 
 func editPolicy(pattern, with string) adminStep {
