@@ -18,14 +18,14 @@ func TestTheTimesOfAWriteOnceExport(t *testing.T) {
 		t.Errorf("sealed after %v, kept for %v", after, keep)
 	}
 	for policy, want := range map[string]string{
-		entry + "keep = '1d'":                          "needs both fields",
-		entry + "seal_after = ''\nkeep = ''":           "line 3: seal_after is empty",
-		entry + "seal_after = 30\nkeep = '1d'":         "seal_after",
-		entry + "seal_after = '0'\nkeep = '1d'":        "a second at least",
-		entry + "seal_after = '1h'\nkeep = '7y'":       "seven years are 2557d",
-		entry + "seal_after = '1d'\nkeep = '1h'":       "longer than seal_after",
-		entry + "seal_after = '1h'\nkeep = '36526d'":   "a hundred years",
-		once + entry:                                   "entries 1 and 2",
+		entry + "keep = '1d'":                        "needs both fields",
+		entry + "seal_after = ''\nkeep = ''":         "line 3: seal_after is empty",
+		entry + "seal_after = 30\nkeep = '1d'":       "seal_after",
+		entry + "seal_after = '0'\nkeep = '1d'":      "a second at least",
+		entry + "seal_after = '1h'\nkeep = '7y'":     "seven years are 2557d",
+		entry + "seal_after = '1d'\nkeep = '1h'":     "longer than seal_after",
+		entry + "seal_after = '1h'\nkeep = '36526d'": "a hundred years",
+		once + entry: "entries 1 and 2",
 		once + entry + "seal_after = '1h'\nkeep='99d'": "entries 1 and 2",
 	} {
 		if _, err := c.ParseExportPolicy([]byte(policy)); err == nil || !strings.Contains(err.Error(), want) {
