@@ -72,7 +72,8 @@ func (d *deployment) genesisSpace(m *member) uint64 {
 
 // copyGenesis sends what a host lacks of the file, and then declares it whole.
 func (d *deployment) copyGenesis(m *member) error {
-	if _, err := d.world.step(m, "expect_genesis", d.genesisName()); err != nil {
+	size := strconv.FormatUint(d.genesis, 10)
+	if _, err := d.world.step(m, "expect_genesis", d.genesisName(), size); err != nil {
 		return err
 	}
 	if err := d.world.look(m); err != nil {
@@ -85,7 +86,7 @@ func (d *deployment) copyGenesis(m *member) error {
 	if err := d.world.sendGenesis(m, from); err != nil {
 		return err
 	}
-	return d.do(m, "accept_genesis", d.genesisName(), strconv.FormatUint(d.genesis, 10))
+	return d.do(m, "accept_genesis", d.genesisName(), size)
 }
 
 // copyBlock is how many bytes the host writes and syncs at a time. So the file's size tells what has
@@ -113,8 +114,10 @@ func (d *machines) sendGenesis(m *member, from uint64) error {
 		return err
 	}
 	// The replica's user owns that directory, so root follows no link in it.
+	// Without notrunc, the dd of uutils cuts the file where it ends. One that has lost its connection
+	// may end hours later, in the middle of the next copy.
 	return d.stream(m, write, "setpriv", "--reuid=bfsd", "--regid=bfsd", "--clear-groups", "dd", "of="+part,
-		fmt.Sprint("bs=", copyBlock), fmt.Sprint("seek=", from/copyBlock), "iflag=fullblock", "oflag=dsync", "status=none")
+		fmt.Sprint("bs=", copyBlock), fmt.Sprint("seek=", from/copyBlock), "iflag=fullblock", "oflag=dsync", "conv=notrunc", "status=none")
 }
 
 // progressReader prints how much of the genesis file has been read.

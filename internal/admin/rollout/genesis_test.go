@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,6 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/prereq"
+	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
 
@@ -146,4 +149,44 @@ func TestOnlyAnInterruptedLoadIsDiscarded(t *testing.T) {
 		t.Errorf("something is left: %v", m.host.said)
 	}
 	kit.Read(t, data+"store/store.old-1/high-water")
+}
+
+// losingDD loses the connection of the first copy after one block. Its real dd lives on, as it does
+// until sshd notices: here until the pipe "noticed" is closed. It holds a lock on "sent" so long.
+const losingDD = `#!/bin/sh
+cd "$ROOT"
+[ ! -e sent ] || exec ./dd "$@"
+head -c $BLOCK >sent
+(cat sent noticed | flock sent ./dd "$@") >/dev/null 2>&1 &
+until cmp -s sent genesis-*.part; do sleep 0.05; done
+exit 255
+`
+
+// The dd of uutils, which Ubuntu has, truncates at its end as well as at its start.
+func TestTheEndOfALostCopyLeavesTheResumedOneWhole(t *testing.T) {
+	tier.Long(t)
+	for _, program := range []string{"dd", "coreutils"} {
+		t.Run(program, func(t *testing.T) {
+			dd := prereq.Program(t, program)
+			d, m, root := scriptedHost(t)
+			kit.Must(t, os.Symlink(dd, root+"/dd"))
+			kit.Write(t, root+"/usr/local/bin/dd", losingDD, 0o755)
+			t.Setenv("BLOCK", fmt.Sprint(copyBlock))
+			kit.Must(t, unix.Mkfifo(root+"/noticed", 0o600))
+			content := strings.Repeat("restored", copyBlock/8+1)
+			kit.Write(t, d.genesisPath(), content, 0o600)
+			m.host.set("genesis-dir", root)
+
+			if err := d.sendGenesis(m, 0); err == nil {
+				t.Fatal("the first copy was not lost")
+			}
+			resumed := d.sendGenesis(m, copyBlock)
+			kit.Must(t, os.WriteFile(root+"/noticed", nil, 0o600))
+			kit.Output(t, exec.CommandContext(t.Context(), "flock", root+"/sent", "true"))
+			kit.Must(t, resumed)
+			if got := kit.Read(t, root+"/"+d.genesisName()+".part"); got != content {
+				t.Errorf("the host has %d bytes, which differ from the %d that were sent", len(got), len(content))
+			}
+		})
+	}
 }
