@@ -1,6 +1,7 @@
 # Alerts for bfsd. docs/monitoring.md explains each, docs/recovery.md the repairs, docs/metrics.md the metrics.
 # They expect the jobs of prometheus.yml beside this file: bfsd-replica, bfsd-gateway and bfsd-mirror.
 # One cluster to a Prometheus, or add your cluster's label to every "by" and "on".
+# They work with scrapes up to a minute apart, so no window is shorter than two minutes.
 #
 # severity: page   the files cannot be reached, or one more fault would make it so
 #           ticket one of the f faults that are tolerated has happened: repair it before the next one does
@@ -135,8 +136,8 @@ groups:
 
       - alert: BfsdReplicaLags
         # The median lies between correct replicas' numbers as long as at most f are faulty, so no liar can move it at will.
-        # It is a minute old, because the replicas are scraped at different moments.
-        expr: scalar(quantile(0.5, max by (instance) (min_over_time(bfsd_committed_sequence[1m])))) - bfsd_committed_sequence > 256 unless on (instance) bfsd_replicas == 0
+        # It is at least a minute old, because the replicas are scraped at different moments.
+        expr: scalar(quantile(0.5, max by (instance) (min_over_time(bfsd_committed_sequence[2m])))) - bfsd_committed_sequence > 256 unless on (instance) bfsd_replicas == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -160,8 +161,9 @@ groups:
           description: "If that replica is up, look at the network between the two, and at whether both have the same cluster.toml: bfsd doctor."
 
       - alert: BfsdStuck
-        expr: bfsd_client_slots_in_use > 0 and on (instance) rate(bfsd_client_calls_completed_total[1m]) == 0
-        for: 1m
+        # irate compares the last two scrapes, so the wide window delays nothing. The wait outlasts one scrape.
+        expr: bfsd_client_slots_in_use > 0 and on (instance) irate(bfsd_client_calls_completed_total[3m]) == 0
+        for: 90s
         labels: {severity: page}
         annotations:
           summary: "operations of {{ $labels.instance }} get no result"

@@ -1,4 +1,5 @@
 # promtool test rules alerts_test.yml
+# TestAlertRules of internal/test/deploy runs each test with a scrape every 15 s, and every minute.
 rule_files: [alerts.yml]
 evaluation_interval: 15s
 tests:
@@ -84,6 +85,31 @@ tests:
         eval_time: 5m
         exp_samples:
           - {labels: '{alertname="BfsdReplicaLags",instance="d"}', value: 1}
+
+  - name: replica d of a busy cluster is scraped 55 seconds before the others
+    interval: 15s
+    input_series:
+      - {series: 'bfsd_committed_sequence{instance="a"}', values: '5500+1500x40'}
+      - {series: 'bfsd_committed_sequence{instance="b"}', values: '5500+1500x40'}
+      - {series: 'bfsd_committed_sequence{instance="c"}', values: '5500+1500x40'}
+      - {series: 'bfsd_committed_sequence{instance="d"}', values: '0+1500x40'}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS)', eval_time: 10m, exp_samples: []}
+
+  - name: from the fifth minute, calls hang at one gateway, pause at another, and a third is idle
+    interval: 15s
+    input_series:
+      - {series: 'bfsd_client_slots_in_use{instance="hangs"}', values: '4x40'}
+      - {series: 'bfsd_client_calls_completed_total{instance="hangs"}', values: '0+10x20 200x19'}
+      - {series: 'bfsd_client_slots_in_use{instance="pauses"}', values: '4x40'}
+      - {series: 'bfsd_client_calls_completed_total{instance="pauses"}', values: '0+10x20 200x3 210+10x15'}
+      - {series: 'bfsd_client_slots_in_use{instance="idle"}', values: '0x40'}
+      - {series: 'bfsd_client_calls_completed_total{instance="idle"}', values: '7x40'}
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (last_over_time(ALERTS{alertstate="firing"}[8m]))'
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="BfsdStuck",instance="hangs"}', value: 1}
 
   - name: disks, doubts, clocks, views and links
     interval: 15s

@@ -39,7 +39,7 @@ func TestMonitoringWorksAsShipped(t *testing.T) {
 	p.await("count(up == 1) == 5")
 	for _, panel := range dashboardPanels(t) {
 		for _, target := range panel.Targets {
-			p.awaitWhile(work, strings.ReplaceAll(target.Expr, "$__rate_interval", "5m"))
+			p.awaitWhile(work, target.query(t))
 		}
 	}
 	p.await("absent_over_time(ALERTS[1m]) and count(sum_over_time(up[1m]) >= 4) == 5")

@@ -1,11 +1,14 @@
 package deploy_test
 
 import (
+	"cmp"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/prereq"
@@ -55,21 +58,52 @@ func TestRulesNameMetricsThatExist(t *testing.T) {
 	}
 }
 
-// promtool accepts the alert rules, and their unit tests pass.
+// promtool accepts the alert rules, and their unit tests pass at the shipped interval and at Prometheus's default.
 func TestAlertRules(t *testing.T) {
 	tier.Long(t)
-	promtool, dir := prereq.Program(t, "promtool"), t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(deployDir+"prometheus")); err != nil {
-		t.Fatal(err)
+	promtool := prereq.Program(t, "promtool")
+	outputOf(t, promtool, "check", "rules", deployDir+"prometheus/alerts.yml")
+	outputOf(t, promtool, "check", "config", "--syntax-only", deployDir+"prometheus/prometheus.yml")
+	for _, interval := range []time.Duration{15 * time.Second, slowestScrape} {
+		t.Run(interval.String(), func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			kit.Must(t, os.CopyFS(dir, os.DirFS(deployDir+"prometheus")))
+			tests := filepath.Join(dir, "alerts_test.yml")
+			kit.Write(t, tests, scrapedEvery(t, interval, kit.Read(t, tests)), 0o600)
+			outputOf(t, promtool, "test", "rules", tests)
+		})
 	}
-	// The tests simulate hours, and most of their series have one sample a minute.
-	tests := strings.Replace(kit.Read(t, deployDir+"prometheus/alerts_test.yml"), "evaluation_interval: 15s", "evaluation_interval: "+tier.Stretch("1m", "15s"), 1)
-	if err := os.WriteFile(filepath.Join(dir, "alerts_test.yml"), []byte(tests), 0o600); err != nil {
-		t.Fatal(err)
+}
+
+// A rate needs two samples, and is silently empty with fewer.
+func TestEveryWindowHoldsTwoScrapes(t *testing.T) {
+	window := regexp.MustCompile(`\[(\d+[smh])[]:]`)
+	check := func(where, text string) {
+		for _, m := range window.FindAllStringSubmatch(text, -1) {
+			if duration(t, m[1]) < 2*slowestScrape {
+				t.Errorf("%s has a window of %s", where, m[1])
+			}
+		}
 	}
-	outputOf(t, promtool, "check", "rules", filepath.Join(dir, "alerts.yml"))
-	outputOf(t, promtool, "check", "config", "--syntax-only", filepath.Join(dir, "prometheus.yml"))
-	outputOf(t, promtool, "test", "rules", filepath.Join(dir, "alerts_test.yml"))
+	for _, file := range []string{"prometheus/alerts.yml", "helm/bfsd/templates/monitoring.yaml"} {
+		check(file, kit.Read(t, deployDir+file))
+	}
+	for _, panel := range dashboardPanels(t) {
+		for _, target := range panel.Targets {
+			check("the panel "+panel.Title, target.query(t))
+		}
+	}
+}
+
+type dashboardTarget struct{ Expr, Interval string }
+
+// query has the shortest window that Grafana may choose: four times the target's interval, or else
+// the data source's, which is 15 s whatever Prometheus does.
+func (d dashboardTarget) query(t *testing.T) string {
+	t.Helper()
+	window := 4 * duration(t, cmp.Or(d.Interval, "15s"))
+	return strings.ReplaceAll(d.Expr, "$__rate_interval", fmt.Sprintf("%.0fs", window.Seconds()))
 }
 
 type dashboardPanel struct {
@@ -77,7 +111,7 @@ type dashboardPanel struct {
 	Type    string
 	Title   string
 	GridPos struct{ X, Y, W, H int }
-	Targets []struct{ Expr string }
+	Targets []dashboardTarget
 }
 
 func dashboardPanels(t *testing.T) []dashboardPanel {
