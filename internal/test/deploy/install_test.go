@@ -385,6 +385,16 @@ test "$(command -v bfsd)" = "$program" && cat "$program"`, nil)
 		}
 	}
 	runs(old, "after the installation")
+	exempts := func(file string) {
+		t.Helper()
+		const ask = `perl -e 'do(shift); for $name (keys %{$nrconf{override_rc}}) { print "$_ $nrconf{override_rc}{$name}\n" for grep /$name/, @ARGV }' `
+		const want = "bfsd-replica@0.service 0\nbfsd-gateway.service 0\nbfsd-mirror.service 0\n"
+		got := c.sh("a.example", ask+"/etc/needrestart/conf.d/"+file+" bfsd-replica@0.service bfsd-gateway.service bfsd-mirror.service ssh.service")
+		if got != want {
+			t.Errorf("%s tells needrestart %q, want %q", file, got, want)
+		}
+	}
+	exempts("bfsd-install.conf")
 	c.copy(onlyFile(t, buildPackages(t), "*.deb"))
 	c.sh("a.example", privatePackages)
 	if out := c.sh("a.example", "dpkg --install bfsd/bfsd_*.deb 2>&1"); !strings.Contains(out, "rm /etc/systemd/system/bfsd-gateway.service /etc/systemd/system/bfsd-replica@.service && systemctl daemon-reload") {
@@ -403,6 +413,7 @@ test "$(command -v bfsd)" = "$program" && cat "$program"`, nil)
 	// The services stay when the package goes.
 	c.sh("a.example", "dpkg --remove bfsd && test ! -L /usr/local/bin/bfsd && test ! -e /usr/bin/bfsd")
 	runs(released, "after the package's removal")
+	exempts("bfsd.conf")
 	c.sh("a.example", "systemctl restart bfsd-replica@0")
 	// Without installed units, they depend on the package.
 	c.sh("a.example", `dpkg --install bfsd/bfsd_*.deb
