@@ -53,7 +53,7 @@ func TestCommandLinesAreUnderstood(t *testing.T) {
 
 // The services on one machine are equally confined, and none can read another's key or memory.
 func TestServicesAreApart(t *testing.T) {
-	confined := regexp.MustCompile(`(?m)^(NoNewPrivileges|Protect\w+|Private\w+|Restrict\w+|MemoryDeny\w+|SystemCall\w+)=.*$`)
+	confined := regexp.MustCompile(`(?m)^(NoNewPrivileges|Protect\w+|Private\w+|TemporaryFileSystem|Restrict\w+|MemoryDeny\w+|SystemCall\w+)=.*$`)
 	want := confined.FindAllString(kit.Read(t, deployDir+"bfsd-replica@.service"), -1)
 	taken := map[string]bool{}
 	for _, name := range []string{"bfsd-replica@.service", "bfsd-gateway.service", "bfsd-mirror.service"} {

@@ -70,14 +70,15 @@ type systemdMachine struct {
 	cluster string // the directory of bfsd init
 }
 
-// bootSystemd starts a machine. The script prepare may change its files first; $1 is deploy/.
-func bootSystemd(t *testing.T, prepare string) *systemdMachine {
+// bootSystemd starts a machine. The script prepare may change its files first; $1 is deploy/,
+// and $3 the cluster directory. Its kernel loads the modules, too.
+func bootSystemd(t *testing.T, prepare string, modules ...string) *systemdMachine {
 	t.Helper()
 	for _, program := range []string{"systemctl", "dbus-daemon", "setfattr"} {
 		prereq.Program(t, program)
 	}
 	network := kerneltest.Network(t, kernelclient.UML.Available)
-	guest, err := network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: []string{"nfsv4", "overlay"}})
+	guest, err := network.StartGuest(t.Context(), kernelclient.GuestOptions{Kind: kernelclient.UML, Modules: append(modules, "nfsv4", "overlay")})
 	kit.Must(t, err)
 	deploy, err := filepath.Abs(deployDir)
 	kit.Must(t, err)
@@ -117,10 +118,10 @@ func (m *systemdMachine) outside(script string, args ...string) string {
 	return out.String()
 }
 
-// sh runs a script on the machine.
+// sh runs a script on the machine. A search for the shell could wait for a mount.
 func (m *systemdMachine) sh(script string) {
 	m.t.Helper()
-	m.outside(`exec nsenter --all --target "$(cat /run/init)" sh -euxc "$1"`, script)
+	m.outside(`exec nsenter --all --target "$(cat /run/init)" /bin/sh -euxc "$1"`, script)
 }
 
 func (m *systemdMachine) journal() string {
