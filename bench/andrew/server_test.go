@@ -397,9 +397,9 @@ func TestFlags(t *testing.T) {
 		"--replicas":                  func(o *options) { o.Replicas = 5 },
 		"--memory":                    func(o *options) { o.MemoryMiB = 1 },
 		"--timeout":                   func(o *options) { o.Timeout = 0 },
-		"is called \"link\"":          func(o *options) { o.Phases = []string{"link"} },
+		"is called link":              func(o *options) { o.Phases = []string{"link"} },
 		"no phase of the workload":    func(o *options) { o.Workload, o.Phases = workload.Sequential, []string{"Copy"} },
-		"no workload is called \"x\"": func(o *options) { o.Workload = "x" },
+		"no workload is called x":     func(o *options) { o.Workload = "x" },
 	} {
 		o := good
 		change(&o)

@@ -64,12 +64,12 @@ func TestEveryCommandWorksWithApproval(t *testing.T) {
 		t.Errorf("doctor does not show the requirement:\n%s", out)
 	}
 
-	approved(t, "snapshot restore first /home --to /copy", `Copy "/home" of the snapshot "first" to the new path "/copy"`)
+	approved(t, "snapshot restore first /home --to /copy", "Copy /home of the snapshot first to the new path /copy")
 	approved(t, "snapshot schedule --every 1h --hourly 7", "every 1h, and keep 7 hourly")
-	approved(t, "snapshot directory .past", `".past"`)
-	approved(t, "snapshot delete first", `Delete the snapshot "first" for good`)
+	approved(t, "snapshot directory .past", ".past")
+	approved(t, "snapshot delete first", "Delete the snapshot first for good")
 	approved(t, "quota set --user 7 --max-files 5", "user 7", "5 for inodes")
-	approved(t, "quota set --dir /home --max-bytes 1MiB", `"/home" to 1.0 MiB`)
+	approved(t, "quota set --dir /home --max-bytes 1MiB", "/home to 1.0 MiB")
 	approved(t, "quota snapshots --off", "does not count")
 	approved(t, "quota off", "End all quotas")
 	approved(t, "audit policy --days 1", "on, 1 day", "now: on, 30 days")
@@ -86,11 +86,11 @@ func TestEveryCommandWorksWithApproval(t *testing.T) {
 	}
 
 	// These send several commands, and have work on the proposer's machine afterwards.
-	approved(t, "gateway add laptop --export /home", `Add the gateway "laptop"`, `the new "laptop"`)
+	approved(t, "gateway add laptop --export /home", "Add the gateway laptop", "the new laptop")
 	typeIn(t, "gateway add laptop --export /home", exit.OK, "It may read and change /home")
-	approved(t, "backup remove-key offsite", `Revoke the backup key "offsite"`)
+	approved(t, "backup remove-key offsite", "Revoke the backup key offsite")
 	typeIn(t, "backup remove-key offsite", exit.OK, "revoked")
-	approved(t, "key replace operator", `Replace the key of the OPERATOR "operator"`)
+	approved(t, "key replace operator", "Replace the key of the OPERATOR operator")
 }
 
 func TestNobodyMakesAnotherOperatorsKeyWhileApprovalsAreRequired(t *testing.T) {
@@ -100,12 +100,12 @@ func TestNobodyMakesAnotherOperatorsKeyWhileApprovalsAreRequired(t *testing.T) {
 	typeIn(t, "operator remove cat --propose p", exit.Failure, "must keep one more")
 	typeIn(t, "operator add eve --propose p", exit.Failure, "you would have two", "bfsd operator make-key 108")
 	key := public.FindString(cliOK(t, "operator", "make-key", "108", "--output", "operator-108/key"))
-	approved(t, "operator add eve "+key, `Add the OPERATOR "eve"`, "Ask that person")
+	approved(t, "operator add eve "+key, "Add the OPERATOR eve", "Ask that person")
 	typeIn(t, "operator add eve "+key, exit.OK, "accept client 108")
 
 	typeIn(t, "key replace cat --propose p", exit.Failure, "you would have two", "bfsd key make 107 --number 1")
 	key = strings.Split(cliOK(t, "key", "make", "cat", "--number", "1", "--output", "key.new"), "cluster.toml 107 ")[1]
-	approved(t, "key replace cat "+key, `Replace the key of the OPERATOR "cat"`)
+	approved(t, "key replace cat "+key, "Replace the key of the OPERATOR cat")
 	typeIn(t, "key replace cat "+key, exit.OK, "has key number 1")
 	kit.Must(t, os.Rename("key.new", "operator-107/key"))
 
@@ -122,7 +122,7 @@ func TestApproveAsksAndExplainsItsRefusals(t *testing.T) {
 	bfsd := newGuardedCluster(t)
 	typeIn(t, "snapshot delete first --propose operator-105/key", exit.Failure, "is no proposal")
 	typeIn(t, "snapshot delete first --propose p", exit.OK)
-	typeIn(t, "approve p"+asBob, exit.Usage, `Delete the snapshot "first"`, "nothing was signed")
+	typeIn(t, "approve p"+asBob, exit.Usage, "Delete the snapshot first", "nothing was signed")
 	typeOnTerminal(t, ".", bfsd+" approve p"+asBob, "n\n", exit.Usage, "Go on? [y/N]")
 	typeIn(t, "snapshot create second", exit.OK)
 	typeIn(t, "approve p --yes"+asBob, exit.Failure, "outdated: another command has changed the snapshots")

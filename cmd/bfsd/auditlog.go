@@ -2,15 +2,11 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,14 +136,6 @@ func authorOf(e *audit.Entry, machines map[string]string) author {
 	return a
 }
 
-// shownText quotes a text only if a terminal could obey it.
-func shownText(text string) string {
-	if shown := shownPath(text); strings.HasPrefix(shown, "$") {
-		return shown
-	}
-	return text
-}
-
 func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if c.Follow {
 		return c.follow(p, o)
@@ -211,27 +199,13 @@ const linkAdvice = "the search follows no symbolic link, and expands no pattern"
 func tellUnseen(p *process, head *fsop.GetAuditLogResult, gateways []string) {
 	var names []string
 	for _, s := range head.Sources {
-		if name := shownText(sourceName(s)); !slices.Contains(names, name) {
+		if name := terminal.Printable(sourceName(s)); !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
 	for _, name := range gateways {
-		p.tell(fmt.Sprintf("the audit log shows nothing for --front-end %q; it has records of %s", name, cmp.Or(strings.Join(names, ", "), "none")))
+		p.tell(fmt.Sprintf("the audit log shows nothing for --front-end %s; it has records of %s", terminal.Quote(name), cmp.Or(strings.Join(names, ", "), "none")))
 	}
-}
-
-var upperControls = regexp.MustCompile(`[\x{80}-\x{9f}]`)
-
-// printJSONLine also escapes the control characters that JSON allows, because terminals obey them.
-func printJSONLine(w io.Writer, v any) error {
-	line, err := json.Marshal(v)
-	if bytes.IndexByte(line, 0xc2) >= 0 {
-		line = upperControls.ReplaceAllFunc(line, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, c[1]) })
-	}
-	if err == nil {
-		_, err = w.Write(append(line, '\n'))
-	}
-	return err
 }
 
 // logLine has fixed widths, because a terminal.Table would hold back millions of rows.
@@ -264,7 +238,7 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 		command = e.ToName
 	}
 	if c.JSON {
-		return printJSONLine(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To), e.Uncertain, e.Merged, cursor})
+		return terminal.PrintJSON(w, recordJSON{when, by, e.Change.String(), command, typeWords[e.Type], e.Ino, e.Path, e.To, unlessText(e.Path), unlessText(e.To), e.Uncertain, e.Merged, cursor}, "")
 	}
 	if by.User != nil {
 		user = strconv.FormatUint(uint64(e.UID), 10)
@@ -272,9 +246,12 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 	if e.Type == fsop.TypeDirectory && e.Path != "/" {
 		slash = "/"
 	}
-	what := shownText(command) + shownPath(e.Path+slash)
+	what := terminal.Printable(command)
+	if e.Path+slash != "" {
+		what += terminal.Quote(e.Path + slash)
+	}
 	if e.To != "" {
-		what += " -> " + shownPath(e.To+slash)
+		what += " -> " + terminal.Quote(e.To+slash)
 	}
 	if e.Merged {
 		what += " (again)"
@@ -282,6 +259,6 @@ func (c logCmd) print(w *bufio.Writer, e *audit.Entry, by author, cursor string)
 	if e.Uncertain {
 		what += " (uncertain)"
 	}
-	_, err := fmt.Fprintf(w, logLine, terminal.Time(when), shownText(by.Gateway), shownPath(cmp.Or(by.Machine, "-")), user, e.Change, what)
+	_, err := fmt.Fprintf(w, logLine, terminal.Time(when), terminal.Printable(by.Gateway), terminal.Quote(cmp.Or(by.Machine, "-")), user, e.Change, what)
 	return err
 }

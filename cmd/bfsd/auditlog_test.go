@@ -45,14 +45,6 @@ func TestASummaryNeverNamesWhatARestoreHasReplaced(t *testing.T) {
 	}
 }
 
-func TestLinesOfJSONHaveNoControlCharacters(t *testing.T) {
-	var out strings.Builder
-	kit.Must(t, printJSONLine(&out, "§\n\x1b\u009b"))
-	if want := `"§\n\u001b\u009b"` + "\n"; out.String() != want {
-		t.Errorf("got %q, want %q", out.String(), want)
-	}
-}
-
 func TestLogSelectsEachUserAndGatewayThatItIsGiven(t *testing.T) {
 	c, _ := parseCommand(strings.Fields("audit log --user 1 --user 2 --front-end a --front-end b,c"), io.Discard, t.Output())
 	q, _, err := c.Audit.Log.query()

@@ -26,7 +26,7 @@ func tellGaps(p *process, now *fsop.GetAuditLogResult, rebuilds []audit.Rebuild,
 	}
 	for _, s := range now.Sources {
 		if s.Dropped > 0 && s.DroppedUntil >= since {
-			p.tell(fmt.Sprintf("the audit log was full, and has evicted %s of %s, up to %s", terminal.Count(s.Dropped, "record"), shownText(sourceName(s)), localTime(s.DroppedUntil)))
+			p.tell(fmt.Sprintf("the audit log was full, and has evicted %s of %s, up to %s", terminal.Count(s.Dropped, "record"), terminal.Printable(sourceName(s)), localTime(s.DroppedUntil)))
 		}
 	}
 	for _, r := range rebuilds {

@@ -76,7 +76,7 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.AuditLogHead
 	for _, t := range slices.SortedFunc(maps.Values(s), func(a, b *tally) int { return cmp.Or(b.Changes-a.Changes, a.First.Compare(b.First)) }) {
 		t.findSnapshot(now.Snapshots, h, since, restores)
 		if asJSON {
-			err = cmp.Or(err, printJSONLine(out, t))
+			err = cmp.Or(err, terminal.PrintJSON(out, t, ""))
 			continue
 		}
 		if t.Incomplete {
@@ -85,7 +85,7 @@ func (s summary) print(out io.Writer, o *operator.Operator, h *fsop.AuditLogHead
 		if t.Removed { // another gateway may have its name now
 			t.Gateway += "(removed)"
 		}
-		table.Row(shownText(t.Gateway), shownPath(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
+		table.Row(terminal.Printable(t.Gateway), terminal.Quote(cmp.Or(t.Machine, "-")), *t.User, t.Changes, t.Kinds["wrote"],
 			t.Kinds["renamed"], t.Kinds["removed"]+t.Kinds["replaced"], terminal.Time(t.First), terminal.Time(t.Last), cmp.Or(t.Snapshot, "(none)"))
 	}
 	if asJSON {

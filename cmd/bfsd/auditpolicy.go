@@ -132,7 +132,7 @@ func printLogPolicy(p *process, now *fsop.GetAuditLogResult) {
 	}
 	fmt.Fprintf(p.stdout, "the audit log is %s; it keeps records for %s, and holds %s of %s\n", state, terminal.Count(logDays(now), "day"), terminal.Size(now.Used), terminal.Size(now.Size))
 	if h.Version > 0 {
-		fmt.Fprintf(p.stdout, "%s set that at %s\n", shownText(h.By), localTime(h.At))
+		fmt.Fprintf(p.stdout, "%s set that at %s\n", terminal.Printable(h.By), localTime(h.At))
 	}
 	switch since := now.WholeSince(); {
 	case !h.Settings.On:

@@ -113,7 +113,7 @@ func (c backupCreateCmd) print(p *process, done *dump.Created) error {
 	if c.Snapshot != "" {
 		said = fmt.Sprintf("snapshot %s, root %x; bfsd backup restore accepts it only with --no-trust; taken from %s", c.Snapshot, done.Root[:], said)
 	}
-	fmt.Fprintf(out, "%s: %s written, %s, %s\n", c.Output, terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
+	fmt.Fprintf(out, "%s: %s written, %s, %s\n", terminal.Quote(c.Output), terminal.Size(done.Bytes), terminal.Count(done.Files, "inode"), said)
 	return nil
 }
 

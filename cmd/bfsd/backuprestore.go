@@ -73,6 +73,9 @@ func (c backupRestoreCmd) Run(p *process) error {
 	if err := job.CheckComplete(&v.Manifest); err != nil && !c.AcceptLoss {
 		return err
 	}
+	if err := clusterdir.Plan(flags).CheckNewNames(v.cluster.Clients); err != nil {
+		return err
+	}
 	limits := config.Limits{MaxBytes: uint64(c.MaxBytes), MaxInodes: c.MaxFiles, Duplicates: v.cluster.Limits.Duplicates}
 	cluster, notes, err := dump.NewCluster(p.ctx, clusterdir.Plan(flags), c.Machines, limits, v.cluster, v.State, in.Pages)
 	if err != nil {
@@ -80,7 +83,7 @@ func (c backupRestoreCmd) Run(p *process) error {
 	}
 	flags.printMembers(p, cluster)
 	for _, note := range notes {
-		fmt.Fprintf(p.stdout, "  %s\n", terminal.Visible(note))
+		fmt.Fprintf(p.stdout, "  %s\n", terminal.Message(note))
 	}
 	offerDeploy(p, cluster, "\nNext, start the replicas as services (on the old cluster's machines, add --restore)", deployCommand(filepath.Join(c.Dir, "cluster.toml")))
 	return nil

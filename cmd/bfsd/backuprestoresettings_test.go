@@ -51,7 +51,7 @@ func TestRestoreTakesTheSizeAndTheGatewaysFromTheBackup(t *testing.T) {
 		if l := cluster.Limits; l.MaxBytes != 64<<20 || l.MaxInodes != 5000 {
 			t.Errorf("%v: the limits are %+v, want 64 MiB and 5000 files", args, l)
 		}
-		if !strings.Contains(out, `the export "/" is closed to everybody: it was for payroll`) {
+		if !strings.Contains(out, "the export / is closed to everybody: it was for payroll") {
 			t.Errorf("%v: the closed export is not named:\n%s", args, out)
 		}
 		if _, _, out = importHere(t, args[0], slices.Concat(args[1:], []string{"--gateways", "desk,payroll"})...); strings.Contains(out, "WARNING") {

@@ -114,5 +114,5 @@ func (r backupReport) print(p *process) {
 		health = "DAMAGED: it " + r.loss
 	}
 	fmt.Fprintf(p.stdout, "%s: %s; cluster %s, checkpoint %d, taken %s; %s, %s of files and snapshots\n  root %s\n  %s\n",
-		r.Archive, health, r.Cluster, r.Checkpoint, terminal.Time(r.Taken), terminal.Count(r.Inodes, "inode"), terminal.Size(r.Bytes), r.Root, r.Signatures)
+		terminal.Quote(r.Archive), health, r.Cluster, r.Checkpoint, terminal.Time(r.Taken), terminal.Count(r.Inodes, "inode"), terminal.Size(r.Bytes), r.Root, r.Signatures)
 }

@@ -148,7 +148,7 @@ func (c benchCmd) withCompiler(ctx context.Context, w workload.Spec) (_ workload
 func (c benchCmd) heading(r benchReport) string {
 	var text strings.Builder
 	line := func(format string, args ...any) {
-		text.WriteString(compare.Wrap(terminal.Visible(fmt.Sprintf(format, args...))))
+		text.WriteString(compare.Wrap(terminal.Message(fmt.Sprintf(format, args...))))
 	}
 	line("Workload %s, scale %d, runs in each directory: %d", r.Workload, r.Scale, c.Runs)
 	for _, d := range r.Directories {

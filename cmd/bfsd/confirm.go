@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 )
 
 // yesFlag belongs to each command whose change cannot be undone.
@@ -42,7 +43,7 @@ func (p *process) confirm(effect string) error {
 func (p *process) agrees(effect string) bool {
 	p.asking.Lock()
 	defer p.asking.Unlock()
-	fmt.Fprintf(p.stderr, "%s\nGo on? [y/N] ", effect)
+	fmt.Fprintf(p.stderr, "%s\nGo on? [y/N] ", terminal.Message(effect))
 	line, _ := bufio.NewReader(os.Stdin).ReadString('\n') // no answer means no
 	answer := strings.ToLower(strings.TrimSpace(line))
 	return answer == "y" || answer == "yes"

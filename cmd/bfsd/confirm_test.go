@@ -67,7 +67,7 @@ func TestPutAsksATerminalAndLogWarnsOfWhatItMisses(t *testing.T) {
 		{strings.Replace(put, " from ", " from/ ", 1) + " --delete --yes", "", exit.OK, "deleted 2 files"},
 		{"ln -s z from/link; " + put + " --exclude z", "", exit.OK, "left out 1 of"},
 		{bfsd + " audit log /to/link", "", exit.OK, linkAdvice},
-		{bfsd + " audit log --json --front-end Mover --front-end mover", "", exit.OK, `nothing for --front-end "Mover"`},
+		{bfsd + " audit log --json --front-end Mover --front-end mover", "", exit.OK, "nothing for --front-end Mover"},
 	} {
 		typeOnTerminal(t, dir, c.script, c.typed, c.code, c.want)
 	}

@@ -62,7 +62,7 @@ func (c duCmd) show(p *process, with snapshots.Ask) error {
 	top := path.Clean("/" + c.Path)
 	report, err := c.measure(p, with, top)
 	if errors.Is(err, snapshots.ErrNoDirectory) {
-		return fmt.Errorf("%s: %w; for a file, give its directory. Paths begin at the cluster's root, not at a mount, and bfsd du lists the first level", shownPath(top), err)
+		return fmt.Errorf("%s: %w; for a file, give its directory. Paths begin at the cluster's root, not at a mount, and bfsd du lists the first level", terminal.Quote(top), err)
 	}
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c duCmd) show(p *process, with snapshots.Ask) error {
 	}
 	table := terminal.NewTable(p.stdout, "files and dirs", "live", "only in snapshots", c.By)
 	for _, row := range report.Rows {
-		name := shownPath(row.Path)
+		name := terminal.Quote(row.Path)
 		if row.UID != nil {
 			name = countText(uint64(*row.UID))
 		}

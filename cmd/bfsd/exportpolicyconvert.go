@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"bfsd/internal/base/resolve"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 )
 
@@ -25,7 +26,7 @@ func (c exportPolicyConvertCmd) Run(p *process) error {
 	}
 	policy, notes, err := exports.Convert(string(data), func(host string) ([]net.IPAddr, error) { return resolve.Host(p.ctx, host) })
 	if err != nil {
-		return fmt.Errorf("%s: %w", c.File, err)
+		return fmt.Errorf("%s: %w", terminal.Quote(c.File), err)
 	}
 	if p.ctx.Err() != nil { // hosts would be missing
 		return p.ctx.Err()

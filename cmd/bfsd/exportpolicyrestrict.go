@@ -25,6 +25,6 @@ func (c exportPolicyRestrictCmd) operate(p *process, o *operator.Operator) error
 		return err
 	}
 	fmt.Fprintf(p.stdout, "export policy %d is in force: entry %d, for %s, serves only %s\n",
-		version, c.Entry, shownPath(dir), terminal.Printable(strings.Join(c.FrontEnds, ", ")))
+		version, c.Entry, terminal.Quote(dir), terminal.Printable(strings.Join(c.FrontEnds, ", ")))
 	return nil
 }

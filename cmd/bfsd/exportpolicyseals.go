@@ -5,6 +5,7 @@ import (
 
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/admin/operator"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 )
 
@@ -13,10 +14,10 @@ func printSeals(p *process, prefix string, r *fsop.GetSealsResult) {
 	for i, s := range r.Seals {
 		switch {
 		case s.Protects():
-			fmt.Fprintf(p.stdout, "%s%q is write-once: a file is sealed %s after its last change, and kept for %s\n",
-				prefix, s.Path, exports.Period(s.After), exports.Period(s.Keep))
+			fmt.Fprintf(p.stdout, "%s%s is write-once: a file is sealed %s after its last change, and kept for %s\n",
+				prefix, terminal.Quote(s.Path), exports.Period(s.After), exports.Period(s.Keep))
 		case exports.SealAt(r.Seals[:i], s.Path).Protects():
-			fmt.Fprintf(p.stdout, "%s%q is an exception: its files are not sealed\n", prefix, s.Path)
+			fmt.Fprintf(p.stdout, "%s%s is an exception: its files are not sealed\n", prefix, terminal.Quote(s.Path))
 		}
 	}
 	warnOfSeals(p, r)

@@ -35,7 +35,7 @@ func TestOperatorsSetAndSeeAWriteOnceExport(t *testing.T) {
 		run(code, want, append([]string{"export-policy", "set", file}, more...)...)
 	}
 	const fields = "seal_after = '1h'\nkeep = '2557d'\n"
-	const protected = `"/once" is write-once: a file is sealed 1h after its last change, and kept for 2557d`
+	const protected = "/once is write-once: a file is sealed 1h after its last change, and kept for 2557d"
 
 	set(0, protected, run(0, "", "export-policy", "show")+"[[export]]\npath = '/once'\n"+fields)
 	run(0, "/once is write-once and has no quota", "export-policy", "show")
@@ -51,7 +51,7 @@ func TestOperatorsSetAndSeeAWriteOnceExport(t *testing.T) {
 	_, err = c.Create(t.Context(), once.Object, "record", nfs3.Guarded, nfs3.Sattr{})
 	kit.Must(t, err)
 	run(0, "", "snapshot", "create", "s")
-	run(1, `"/once" is write-once, so no restore may change it`, "snapshot", "restore", "s", "/once/record")
+	run(1, "/once is write-once, so no restore may change it", "snapshot", "restore", "s", "/once/record")
 	run(0, "", "export-policy", "allow", "--front-end", "replica-0", "--nfs-clients", "192.0.2.1", "--export", "/once/sub")
 	shown := run(0, protected, "export-policy", "show")
 	if n := strings.Count(shown, fields); n != strings.Count(shown, "path = '/once") || n < 2 {
@@ -65,5 +65,5 @@ func TestOperatorsSetAndSeeAWriteOnceExport(t *testing.T) {
 	set(0, "", lifted, "--force")
 	shown = run(0, "", "export-policy", "show")
 	set(0, "seals after 5s", strings.ReplaceAll(shown, "path = '/once'\n", "path = '/once'\nseal_after = '5s'\nkeep = '1d'\n"))
-	run(0, `"/once/sub" is an exception`, "export-policy", "show")
+	run(0, "/once/sub is an exception", "export-policy", "show")
 }

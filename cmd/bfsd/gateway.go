@@ -49,10 +49,10 @@ func (c gatewayCmd) Run(p *process) error {
 		return err
 	}
 	if identity.Principal.Role != wire.RoleClient {
-		return fmt.Errorf("%s is the key of %v; use that of a gateway", c.Key, identity.Principal)
+		return fmt.Errorf("%s is the key of %v; use that of a gateway", terminal.Quote(c.Key), identity.Principal)
 	}
 	if cluster.ReadsOnly(wire.ClientID(identity.Principal.ID)) {
-		return fmt.Errorf("%s is a read-only key, for backups; use that of a gateway, which bfsd init wrote to gateway-ID/key", c.Key)
+		return fmt.Errorf("%s is a read-only key, for backups; use that of a gateway, which bfsd init wrote to gateway-ID/key", terminal.Quote(c.Key))
 	}
 	keys, err := cluster.Keyring(identity)
 	if err != nil {

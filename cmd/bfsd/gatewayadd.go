@@ -106,7 +106,7 @@ func (c newClientFlags) printRights(p *process, name string, usable []config.Exp
 		fmt.Fprintf(p.stdout, "It may %s.\n", describeRights(&e))
 	}
 	for _, dir := range closed {
-		fmt.Fprintf(p.stdout, "It may not use %s.\n", shownPath(dir))
+		fmt.Fprintf(p.stdout, "It may not use %s.\n", terminal.Quote(dir))
 	}
 	if len(usable) == 0 || len(closed) > 0 {
 		fmt.Fprintf(p.stdout, "To give it a directory:\n  %s export-policy allow --config %s --front-end %s --export PATH\n", terminal.OwnName(), terminal.Quote(c.Config), terminal.Quote(name))
@@ -130,7 +130,7 @@ func describeRights(e *config.Export) string {
 	if len(e.Machines) > 0 {
 		hosts = " for the client hosts " + strings.Join(e.Machines, ", ")
 	}
-	return fmt.Sprintf("%s %s%s, %s", verb, shownPath(e.Path), hosts, users)
+	return fmt.Sprintf("%s %s%s, %s", verb, terminal.Quote(e.Path), hosts, users)
 }
 
 func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.Client, home string) {
@@ -151,7 +151,7 @@ func (c newClientFlags) explain(p *process, cluster *config.Cluster, g *config.C
 		fmt.Fprintf(p.stdout, "bfsd backup create --config cluster.toml --key %s --output FILE\n", key)
 	case g.Operator:
 		fmt.Fprintf(p.stdout, "bfsd operator list --config cluster.toml --key %s\n", key)
-		fmt.Fprintf(p.stdout, "   Commands need no --key there if it is in the subdirectory %s, and no other operator's key is beside it.\n", filepath.Base(home))
+		fmt.Fprintf(p.stdout, "   Commands need no --key there if it is in the subdirectory %s, and no other operator's key is beside it.\n", terminal.Quote(filepath.Base(home)))
 	default:
 		fmt.Fprintf(p.stdout, "bfsd gateway --config cluster.toml --key %s\n", key)
 		fmt.Fprintln(p.stdout, "   Or give the two files to a Go program, which then takes the gateway's place.")

@@ -65,7 +65,7 @@ func (c clientListFlags) list(p *process, o *operator.Operator, role string) err
 		if !m.Configured {
 			roles += " (not in this cluster.toml)"
 		}
-		table.Row(m.ID, terminal.Printable(m.Name), roles)
+		table.Row(m.ID, terminal.Quote(m.Name), roles)
 	}
 	return table.Flush()
 }

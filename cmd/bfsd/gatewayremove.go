@@ -61,7 +61,7 @@ func (c removeClientFlags) remove(p *process, o *operator.Operator, role string)
 
 // approve fails if the member has another role, or if the user wants to keep it.
 func (c removeClientFlags) approve(p *process, o *operator.Operator, m *operator.Member, role string) error {
-	who := fmt.Sprintf("%s (%s %d)", terminal.Printable(m.Name), strings.Join(m.Roles, " and "), m.ID)
+	who := fmt.Sprintf("%s (%s %d)", terminal.Quote(m.Name), strings.Join(m.Roles, " and "), m.ID)
 	if !hasRole(m, role) {
 		return exit.With(exit.Usage, fmt.Errorf("%s is no %s, so nothing was changed; bfsd gateway list shows each member's role", who, role))
 	}

@@ -73,6 +73,9 @@ func (c initCmd) Run(p *process) error {
 	if err := plan.Check(); err != nil {
 		return err
 	}
+	if err := plan.CheckNewNames(nil); err != nil {
+		return err
+	}
 	cluster, err := plan.Create(c.limits(plan.MostOnOneHost(), c.Dir, config.Durability(c.Durability)), passphrase, personal)
 	if err != nil {
 		return err
@@ -90,7 +93,7 @@ func groupText(n, f int) string {
 
 // printMembers describes the new cluster.
 func (c clusterFlags) printMembers(p *process, cluster *config.Cluster) {
-	fmt.Fprintf(p.stdout, "%s: %s, durability %s\n", filepath.Join(c.Dir, "cluster.toml"), groupText(cluster.N(), cluster.F()), cluster.Durability)
+	fmt.Fprintf(p.stdout, "%s: %s, durability %s\n", terminal.Quote(filepath.Join(c.Dir, "cluster.toml")), groupText(cluster.N(), cluster.F()), cluster.Durability)
 	size, most := cluster.Limits.MaxBytes, clusterdir.Plan(c).MostOnOneHost()
 	fmt.Fprintf(p.stdout, "  %s for files (--max-bytes); when full, each machine needs %s, and a gateway %s of memory\n", terminal.Size(size), sizing.NeedsOf(cluster, size, most), terminal.Size(sizing.GatewayMemory))
 	if most > 1 && !onlyHere(cluster) {

@@ -53,11 +53,11 @@ func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
 		case held.Replaced && held.Configured:
 			from = "key replace; cluster.toml has the same"
 		case held.Replaced:
-			from = fmt.Sprintf("key replace; %s is outdated", filepath.Base(c.Config))
+			from = fmt.Sprintf("key replace; %s is outdated", terminal.Quote(filepath.Base(c.Config)))
 		case !held.Configured:
-			from = fmt.Sprintf("the replicas; %s differs", filepath.Base(c.Config))
+			from = fmt.Sprintf("the replicas; %s differs", terminal.Quote(filepath.Base(c.Config)))
 		}
-		table.Row(held.ID, held.Name, held.Number, held.Key, from)
+		table.Row(held.ID, terminal.Quote(held.Name), held.Number, held.Key, from)
 	}
 	return table.Flush()
 }
@@ -112,7 +112,7 @@ func (c keyMakeCmd) Run(p *process) error {
 func writeNewKey(path string, id auth.Identity, passphrase []byte) error {
 	err := auth.WriteKeyFile(path, id, passphrase)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", path)
+		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", terminal.Quote(path))
 	}
 	return err
 }
@@ -167,9 +167,9 @@ func (c keyReplaceCmd) Run(p *process) error {
 	}
 	if o.Cluster.Durability == config.Memory {
 		fmt.Fprintf(p.stdout, "The durability is memory, so a full restart of the cluster uses the keys in cluster.toml. %s has the new one; copy it to all\n"+
-			"replicas before they restart.\n", c.Config)
+			"replicas before they restart.\n", terminal.Quote(c.Config))
 	} else {
-		fmt.Fprintf(p.stdout, "The replicas keep the key in their state. %s is updated; other copies need no change.\n", c.Config)
+		fmt.Fprintf(p.stdout, "The replicas keep the key in their state. %s is updated; other copies need no change.\n", terminal.Quote(c.Config))
 	}
 	return nil
 }

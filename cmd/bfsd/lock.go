@@ -44,7 +44,7 @@ func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 	locks, err := audit.Locks(o.Ask, path)
 	unknown, isUnknown := errors.AsType[*audit.UnknownPathError](err)
 	if isUnknown { // scripts still get an empty list
-		p.tell(fmt.Sprintf("cannot look for locks at that path: there is no %q; %s; %s", unknown.Name, pathAdvice, linkAdvice))
+		p.tell(fmt.Sprintf("cannot look for locks at that path: there is no %s; %s; %s", terminal.Quote(unknown.Name), pathAdvice, linkAdvice))
 	} else if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (c lockListCmd) operate(p *process, o *operator.Operator) error {
 		if l.Last != nil {
 			last = strconv.FormatUint(*l.Last, 10)
 		}
-		table.Row(l.State, l.Mode, fmt.Sprintf("%d-%s", l.First, last), shownText(cmp.Or(l.Gateway, "-")), shownPath(cmp.Or(l.Machine, "-")), shownPath(l.Path))
+		table.Row(l.State, l.Mode, fmt.Sprintf("%d-%s", l.First, last), terminal.Quote(cmp.Or(l.Gateway, "-")), terminal.Quote(cmp.Or(l.Machine, "-")), terminal.Quote(l.Path))
 	}
 	return table.Flush()
 }

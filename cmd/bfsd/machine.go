@@ -42,7 +42,7 @@ func (machineAddCmd) Help() string {
 
 func (c machineAddCmd) checkFlags() error {
 	if !fsop.IsMachineName(c.Name) {
-		return fmt.Errorf("%q cannot be a machine's name: begin with a letter, and use at most 63 letters, digits, dots, hyphens and underscores", c.Name)
+		return fmt.Errorf("%s cannot be a machine's name: begin with a letter, and use at most 63 letters, digits, dots, hyphens and underscores", terminal.Quote(c.Name))
 	}
 	_, err := clusterPath(c.Export)
 	return err

@@ -49,7 +49,7 @@ func (c machineListCmd) operate(p *process, o *operator.Operator) error {
 		if m.ReadOnly {
 			access = "read-only"
 		}
-		table.Row(m.Name, access, m.Squash, cmp.Or(strings.Join(m.FrontEnds, ", "), "all"), shownPath(m.Export))
+		table.Row(m.Name, access, m.Squash, cmp.Or(strings.Join(m.FrontEnds, ", "), "all"), terminal.Quote(m.Export))
 	}
 	return table.Flush()
 }

@@ -5,7 +5,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
@@ -97,16 +96,11 @@ type process struct {
 }
 
 // tell tells the user why a command has not ended yet.
-func (p *process) tell(reason string) { fmt.Fprintf(notices{p}, "bfsd: %s\n", terminal.Reword(reason)) }
-
-func (p *process) printJSON(v any) error {
-	enc := json.NewEncoder(p.stdout)
-	enc.SetIndent("", "  ")
-	if err := enc.Encode(v); err != nil {
-		return fmt.Errorf("printing JSON: %w", err)
-	}
-	return nil
+func (p *process) tell(reason string) {
+	fmt.Fprintf(notices{p}, "bfsd: %s\n", terminal.Message(reason))
 }
+
+func (p *process) printJSON(v any) error { return terminal.PrintJSON(p.stdout, v, "  ") }
 
 func main() {
 	command, code := parseCommand(os.Args[1:], os.Stdout, os.Stderr)
@@ -223,7 +217,7 @@ func (c *command) execute(ctx context.Context, stdout, stderr io.Writer) (code i
 	warnOfRepeats(p, c.Context)
 	outcome := c.dispatch(p)
 	if err := p.signer.conclude(p, outcome); err != nil {
-		fmt.Fprintf(stderr, "bfsd %s: %s\n", commandName(c.Context), terminal.Visible(terminal.ErrorText(err)))
+		fmt.Fprintf(stderr, "bfsd %s: %s\n", commandName(c.Context), terminal.ErrorText(err))
 		return exit.Code(err)
 	}
 	return exit.OK

@@ -48,7 +48,7 @@ type changeFlags struct {
 func (c operatorFlags) changeOptions(p *process) membership.Options {
 	return membership.Options{
 		Config: c.Config, Timeout: c.Timeout, Tell: p.tell,
-		Say: func(line string) { fmt.Fprintln(p.stdout, terminal.Visible(line)) },
+		Say: func(line string) { fmt.Fprintln(p.stdout, terminal.Message(line)) },
 	}
 }
 
@@ -192,7 +192,7 @@ func (c memberMakeKeyCmd) Run(p *process) error {
 	}
 	key, err := clusterdir.WriteJoinKey(c.Out, cluster.ID, passphrase)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", c.Out)
+		return fmt.Errorf("--output %s exists, and may be a key in use: choose another name", terminal.Quote(c.Out))
 	} else if err != nil {
 		return err
 	}

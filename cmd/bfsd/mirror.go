@@ -101,7 +101,7 @@ func (c mirrorCmd) once(p *process) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "%s: %s, received %s, wrote %s; checkpoint %d, root %x, signed by %s\n", c.Dir,
+	fmt.Fprintf(p.stdout, "%s: %s, received %s, wrote %s; checkpoint %d, root %x, signed by %s\n", terminal.Quote(c.Dir),
 		terminal.Size(done.Root.Size), terminal.Size(done.Received), terminal.Size(done.Written), done.Sequence, done.Root.Digest, done.Signers)
 	return nil
 }

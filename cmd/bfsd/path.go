@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"path"
+
+	"bfsd/internal/base/terminal"
 )
 
 // clusterPath checks and cleans a path in the cluster's file system. An empty path stays empty.
@@ -12,7 +14,7 @@ func clusterPath(text string) (string, error) {
 		return "", nil
 	}
 	if !path.IsAbs(text) {
-		return "", fmt.Errorf("%q is a relative path: give the path from the cluster's root, such as %s", text, shownPath(path.Clean("/"+text)))
+		return "", fmt.Errorf("%s is a relative path: give the path from the cluster's root, such as %s", terminal.Quote(text), terminal.Quote(path.Clean("/"+text)))
 	}
 	return path.Clean(text), nil
 }

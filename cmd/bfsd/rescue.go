@@ -95,7 +95,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "%s is complete. These clients, replicas and machines have access:\n\n", c.Config)
+	fmt.Fprintf(p.stdout, "%s is complete. These clients, replicas and machines have access:\n\n", terminal.Quote(c.Config))
 	if err := printClients(p, r.Clients); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c rescueFinishCmd) operate(p *process, o *operator.Operator) error {
 func printClients(p *process, clients []config.Client) error {
 	table := terminal.NewTable(p.stdout, "member", "name", "role", "key replacements")
 	for _, c := range clients {
-		table.Row(c.ID, terminal.Printable(c.Name), clusterdir.Kind(&c), c.KeyNumber)
+		table.Row(c.ID, terminal.Quote(c.Name), clusterdir.Kind(&c), c.KeyNumber)
 	}
 	defer fmt.Fprintln(p.stdout)
 	return table.Flush()

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"bfsd/internal/admin/doctor"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/certs"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/server"
@@ -62,7 +63,7 @@ func newRegistry() *prometheus.Registry {
 func (f frontendFlags) mountCommand(addr string, standard bool) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		panic(fmt.Sprintf("bfsd: a listener's address %q is not HOST:PORT: %v", addr, err))
+		panic(fmt.Sprintf("bfsd: a listener's address %s is not HOST:PORT: %v", terminal.Quote(addr), err))
 	}
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() { // the server listens on all addresses, also on this one
 		host = "127.0.0.1"

@@ -61,18 +61,18 @@ func (c setAsideCmd) Run(p *process) (err error) {
 	}
 	switch {
 	case err != nil:
-		return fmt.Errorf("setting the %s in %s aside: %w", what, dir, err)
+		return fmt.Errorf("setting the %s in %s aside: %w", what, terminal.Quote(dir), err)
 	case aside != "":
-		fmt.Fprintf(p.stdout, "the old %s is now %s; delete it when you miss no file\n", what, filepath.Join(dir, aside))
+		fmt.Fprintf(p.stdout, "the old %s is now %s; delete it when you miss no file\n", what, terminal.Quote(filepath.Join(dir, aside)))
 		if c.Dir != "" && keep == nil {
 			p.tell(setAsideWarning + terminal.Quote(dir))
 		}
 	case keep != nil:
-		fmt.Fprintf(p.stdout, "%s has no %s of another cluster\n", dir, what)
+		fmt.Fprintf(p.stdout, "%s has no %s of another cluster\n", terminal.Quote(dir), what)
 	case !hasOld(what):
-		return fmt.Errorf("%s has no %s, nor one that was set aside: name the directory with which it runs", dir, what)
+		return fmt.Errorf("%s has no %s, nor one that was set aside: name the directory with which it runs", terminal.Quote(dir), what)
 	default:
-		fmt.Fprintf(p.stdout, "%s has no %s\n", dir, what)
+		fmt.Fprintf(p.stdout, "%s has no %s\n", terminal.Quote(dir), what)
 	}
 	return nil
 }
@@ -82,7 +82,9 @@ const setAsideWarning = "WARNING: this replica votes again only if three others 
 	"  bfsd set-aside --undo --dir "
 
 func (c setAsideCmd) undo(p *process) error {
-	failed := func(err error) error { return fmt.Errorf("taking the old store in %s back: %w", c.Dir, err) }
+	failed := func(err error) error {
+		return fmt.Errorf("taking the old store in %s back: %w", terminal.Quote(c.Dir), err)
+	}
 	release, err := clusterdir.EnterStopped(c.Dir)
 	if err != nil {
 		return failed(err)
@@ -95,9 +97,9 @@ func (c setAsideCmd) undo(p *process) error {
 	if err != nil {
 		return failed(err)
 	}
-	fmt.Fprintf(p.stdout, "%s is the store again; start the replica\n", filepath.Join(c.Dir, taken))
+	fmt.Fprintf(p.stdout, "%s is the store again; start the replica\n", terminal.Quote(filepath.Join(c.Dir, taken)))
 	if displaced != "" {
-		fmt.Fprintf(p.stdout, "the store that stood in for it is now %s; delete it when the cluster works\n", filepath.Join(c.Dir, displaced))
+		fmt.Fprintf(p.stdout, "the store that stood in for it is now %s; delete it when the cluster works\n", terminal.Quote(filepath.Join(c.Dir, displaced)))
 	}
 	return nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -78,7 +77,7 @@ func (c statusCmd) watch(p *process, observer *doctor.Observer) error {
 		cluster, report := observer.Survey(p.ctx, c.Timeout)
 		switch {
 		case c.JSON:
-			return json.NewEncoder(out).Encode(report)
+			return terminal.PrintJSON(out, report, "")
 		case inPlace:
 			return report.Print(out, cluster, c.Config)
 		}

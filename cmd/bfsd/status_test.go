@@ -110,7 +110,7 @@ func TestNoReplicaCommandsATerminal(t *testing.T) {
 			if strings.ContainsAny(out+errs, "\x1b\a") {
 				t.Errorf("%s: a terminal would obey what bfsd %s prints: %q", name, strings.Join(command, " "), out+errs)
 			}
-			if !strings.Contains(out+errs, "?]0;owned?") && command[0] != "wait" {
+			if !strings.Contains(out+errs, `\x1b]0;owned\`) && command[0] != "wait" {
 				t.Errorf("%s: bfsd %s does not tell what the replica says: %q", name, strings.Join(command, " "), out+errs)
 			}
 		}

@@ -61,9 +61,9 @@ func (c tlsEnableCmd) operate(p *process, o *operator.Operator) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(p.stdout, "%s has a certificate for %s.\n", c.FrontEnd, terminal.Visible(strings.Join(issued.Hosts, ", ")))
+	fmt.Fprintf(p.stdout, "%s has a certificate for %s.\n", c.FrontEnd, terminal.Printable(strings.Join(issued.Hosts, ", ")))
 	for _, name := range issued.Authorities {
-		fmt.Fprintf(p.stdout, "It still trusts the CA %q.\n", name)
+		fmt.Fprintf(p.stdout, "It still trusts the CA %s.\n", terminal.Quote(name))
 	}
 	if c.Reset {
 		fmt.Fprintln(p.stdout, "It has no other name, and trusts only the cluster's CA.")

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -74,7 +73,7 @@ func (c topCmd) watch(p *process, observer *doctor.Observer) error {
 		top, err := c.ask(p, observer)
 		switch {
 		case err == nil && c.JSON:
-			return json.NewEncoder(out).Encode(top)
+			return terminal.PrintJSON(out, top, "")
 		case err == nil:
 			fmt.Fprintf(out, "%s\n%s\n", time.Now().Format(time.RFC3339), c.table(top))
 		case p.ctx.Err() == nil:
@@ -106,7 +105,7 @@ func (c topCmd) table(top statuspage.Top) string {
 			terminal.Size(uint64(n.WrittenBytes)), terminal.Size(uint64(n.ReadBytes)))
 	}
 	for _, r := range top.Rows {
-		row(shownText(r.Gateway), shownPath(cmp.Or(r.Machine, "-")), r.Counts)
+		row(terminal.Quote(r.Gateway), terminal.Quote(cmp.Or(r.Machine, "-")), r.Counts)
 	}
 	if top.Others != (activity.Counts{}) {
 		row("(others)", "-", top.Others)

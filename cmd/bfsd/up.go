@@ -43,10 +43,10 @@ Each replica's directory DIR/replica-I holds its key, its data, its log and, whi
 func (c upCmd) Run(p *process, line *kong.Context) error {
 	host, _, err := net.SplitHostPort(c.NFS)
 	if err != nil {
-		return exit.With(exit.Usage, fmt.Errorf("--nfs %q: want HOST:PORT, such as 127.0.0.1:12049: %w", c.NFS, err))
+		return exit.With(exit.Usage, fmt.Errorf("--nfs %s: want HOST:PORT, such as 127.0.0.1:12049: %w", terminal.Quote(c.NFS), err))
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		return exit.With(exit.Usage, fmt.Errorf("--nfs %q: the replicas listen on HOST too and must reach each other there: give a specific address, such as 127.0.0.1", c.NFS))
+		return exit.With(exit.Usage, fmt.Errorf("--nfs %s: the replicas listen on HOST too and must reach each other there: give a specific address, such as 127.0.0.1", terminal.Quote(c.NFS)))
 	}
 	if _, err := c.networks(); err != nil {
 		return exit.With(exit.Usage, err)
@@ -57,7 +57,7 @@ func (c upCmd) Run(p *process, line *kong.Context) error {
 		}
 	}
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil { // child processes and printed commands use it
-		return fmt.Errorf("finding %s: %w", c.Dir, err)
+		return fmt.Errorf("finding %s: %w", terminal.Quote(c.Dir), err)
 	}
 	local, err := c.open(p)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c upCmd) serve(p *process, local *supervisor.Cluster) error {
 	err := local.Start(p.ctx)
 	if errors.Is(err, supervisor.ErrNoGateway) {
 		fmt.Fprintf(p.stdout, "The replicas run, but nobody can mount the files: no gateway in %s is left. Add one, then stop this and start it again:\n  %s gateway add gateway --config %s\n",
-			c.configPath(), terminal.OwnName(), terminal.Quote(c.configPath()))
+			terminal.Quote(c.configPath()), terminal.OwnName(), terminal.Quote(c.configPath()))
 		return local.Watch(p.ctx)
 	}
 	if err != nil {
@@ -113,7 +113,7 @@ func (c upCmd) configPath() string { return filepath.Join(c.Dir, "cluster.toml")
 
 func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	cluster, nfsAddr := local.Config, local.NFS
-	fmt.Fprintf(p.stdout, "%s, durability %s, data in %s\n", groupText(cluster.N(), cluster.F()), cluster.Durability, c.Dir)
+	fmt.Fprintf(p.stdout, "%s, durability %s, data in %s\n", groupText(cluster.N(), cluster.F()), cluster.Durability, terminal.Quote(c.Dir))
 	if local.Copy.Name != "" {
 		fmt.Fprintf(p.stdout, "  This is a copy of %s, so it serves none of that one's mounts. To replace the original, add --take-over.\n",
 			cmp.Or(local.Copy.Of, "a cluster that had another port"))
@@ -144,7 +144,7 @@ func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 
 // comeBack tells what happens to the files when the cluster stops.
 func (c upCmd) comeBack(cluster *config.Cluster) string {
-	where := "in " + c.Dir
+	where := "in " + terminal.Quote(c.Dir)
 	switch changed := cluster.Epoch.Number > 0; {
 	case cluster.Durability == config.Memory && changed:
 		return "The files are lost then, unless enough replicas run elsewhere (durability memory)."
@@ -158,7 +158,7 @@ func (c upCmd) comeBack(cluster *config.Cluster) string {
 
 // announceNew says that the files are new, for users who expect to see those of another directory.
 func (c upCmd) announceNew(p *process) {
-	fmt.Fprintf(p.stdout, "There was no cluster in %s: a new, empty one has been made there.\n", c.Dir)
+	fmt.Fprintf(p.stdout, "There was no cluster in %s: a new, empty one has been made there.\n", terminal.Quote(c.Dir))
 	beside, _ := filepath.Glob(filepath.Join(filepath.Dir(c.Dir), "*", "cluster.toml")) // none if the path itself is no pattern, such as [a
 	usual, _ := filepath.Glob("bfsd-data/cluster.toml")
 	if _, err := os.Stat("cluster.toml"); err == nil { // the user is in the directory of a cluster
@@ -168,7 +168,7 @@ func (c upCmd) announceNew(p *process) {
 	for _, path := range append(usual, beside...) {
 		dir, err := filepath.Abs(filepath.Dir(path))
 		if err == nil && clusterdir.OfUp(dir) && !slices.Contains(told, dir) {
-			fmt.Fprintf(p.stdout, "  Another one is in %s: %s up --dir %s\n", dir, terminal.OwnName(), terminal.Quote(dir))
+			fmt.Fprintf(p.stdout, "  Another one is in %s: %s up --dir %s\n", terminal.Quote(dir), terminal.OwnName(), terminal.Quote(dir))
 			told = append(told, dir)
 		}
 	}
@@ -185,7 +185,7 @@ func (c upCmd) explainSize(p *process, cluster *config.Cluster) {
 	}
 	if flags != "" {
 		fmt.Fprintf(p.stderr, "bfsd up: the file system in %s exists and keeps its size. To change that, once it is ready: %s resize --config %s%s\n",
-			c.Dir, terminal.OwnName(), terminal.Quote(c.configPath()), flags)
+			terminal.Quote(c.Dir), terminal.OwnName(), terminal.Quote(c.configPath()), flags)
 	}
 }
 

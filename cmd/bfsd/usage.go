@@ -80,18 +80,18 @@ func explainUsage(args []string, err error) string {
 	}
 	var parse *kong.ParseError
 	if !errors.As(err, &parse) {
-		return "bfsd: " + terminal.Visible(err.Error())
+		return "bfsd: " + terminal.Message(err.Error())
 	}
 	name := commandName(parse.Context)
 	unknown := unknownFlag.FindStringSubmatch(err.Error())
 	if name == "" && unknown != nil {
 		return fmt.Sprintf("bfsd: %s; the flags of a command come after its name, as in bfsd status --config FILE\nRun bfsd --help for all commands.",
-			terminal.Visible(explainFlag(unknown[1], parse.Context.Flags())))
+			terminal.Message(explainFlag(unknown[1], parse.Context.Flags())))
 	}
 	if name == "" {
-		return fmt.Sprintf("bfsd: %s\nRun bfsd --help for all commands.", terminal.Visible(err.Error()))
+		return fmt.Sprintf("bfsd: %s\nRun bfsd --help for all commands.", terminal.Message(err.Error()))
 	}
-	return fmt.Sprintf(wrongUsage, name, terminal.Visible(explainParse(name, parse)))
+	return fmt.Sprintf(wrongUsage, name, terminal.Message(explainParse(name, parse)))
 }
 
 // explainParse says what is wrong with the arguments of a command.

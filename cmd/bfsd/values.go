@@ -9,7 +9,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/parse"
+	"bfsd/internal/base/terminal"
 )
 
 // valueParsers replace kong's, which know no days, read 010 as 8, and alter names that are not UTF-8.
@@ -21,12 +23,17 @@ func valueParsers() []kong.Option {
 		parserOf(count[int](strconv.IntSize - 1)),
 		parserOf(count[uint32](32)),
 		parserOf(count[uint64](64)),
+		kong.NamedMapper("path", mapperOf(localPath)),
 	}
 }
 
 // parserOf has all flags of type T read by one function, also those that are pointers or lists.
 func parserOf[T any](read func(string) (T, error)) kong.Option {
-	return kong.TypeMapper(reflect.TypeFor[T](), kong.MapperFunc(func(c *kong.DecodeContext, target reflect.Value) error {
+	return kong.TypeMapper(reflect.TypeFor[T](), mapperOf(read))
+}
+
+func mapperOf[T any](read func(string) (T, error)) kong.MapperFunc {
+	return func(c *kong.DecodeContext, target reflect.Value) error {
 		token, err := c.Scan.PopValue("a")
 		if err != nil {
 			return err
@@ -38,7 +45,15 @@ func parserOf[T any](read func(string) (T, error)) kong.Option {
 		value, err := read(text)
 		target.Set(reflect.ValueOf(value))
 		return err
-	}))
+	}
+}
+
+// localPath makes a path absolute, as kong does.
+func localPath(text string) (string, error) {
+	if text == "-" {
+		return text, nil
+	}
+	return kong.ExpandPath(text), nil
 }
 
 // logLevel reads what slog does, and the word with which doctor and syslog name WARN.
@@ -47,7 +62,7 @@ func logLevel(text string) (level slog.Level, err error) {
 		return slog.LevelWarn, nil
 	}
 	if level.UnmarshalText([]byte(text)) != nil {
-		return 0, fmt.Errorf("%.60q is not a level: write DEBUG, INFO, WARN or ERROR", text)
+		return 0, fmt.Errorf("%s is not a level: write DEBUG, INFO, WARN or ERROR", terminal.Quote(fsop.Clipped(text)))
 	}
 	return level, nil
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -88,6 +89,9 @@ func (b *markingBackend) marked(op *fsop.Op) *fsop.Op {
 // admission returns nfs.Config.Admission for a front end.
 func admission(frontEnd string, own *callers.OwnHost) func(netip.Addr, string) string {
 	return func(client netip.Addr, dir string) string {
+		if strings.ContainsAny(terminal.Quote(dir), `\"`) {
+			dir = "PATH" // the log would escape these once more, and a shell then read another path, or a command
+		}
 		args := []string{"export-policy", "allow", "--front-end", frontEnd, "--export", dir}
 		if !client.IsLoopback() && !own.Has(client) {
 			args = append(args, "--nfs-clients", client.Unmap().WithZone("").String())

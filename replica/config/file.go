@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/terminal"
 )
 
 // maxFile bounds the size of cluster.toml; 13 replicas and 1024 gateways need less than a quarter of it.
@@ -37,11 +38,11 @@ func Load(path string) (*Cluster, error) {
 		return nil, fmt.Errorf("reading the cluster file: %w", err)
 	}
 	if len(data) == 0 {
-		return nil, fmt.Errorf("cluster file %s is empty: copy it from another member, as all have the same", path)
+		return nil, fmt.Errorf("cluster file %s is empty: copy it from another member, as all have the same", terminal.Quote(path))
 	}
 	c, err := Parse(data)
 	if err != nil {
-		return nil, fmt.Errorf("cluster file %s: %w", path, err)
+		return nil, fmt.Errorf("cluster file %s: %w", terminal.Quote(path), err)
 	}
 	return c, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"bfsd/fsstate"
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 )
 
 // BusyBox's tar knows no format for sparse files. So a file's holes are written as zeros, with its
@@ -116,7 +117,7 @@ func (a *reader) number() uint64 {
 func (a *reader) parseNumber(line string) uint64 {
 	n, err := strconv.ParseUint(line, 10, 64)
 	if err != nil || strconv.FormatUint(n, 10) != line {
-		a.fail(damaged("%.24q instead of a number in the map of a file with holes", line))
+		a.fail(damaged("%s instead of a number in the map of a file with holes", terminal.Quote(fmt.Sprintf("%.24s", line))))
 	}
 	return n
 }

@@ -90,7 +90,7 @@ func (x *examination) find(s Severity, about, advice, what string, args ...any) 
 }
 
 func (x *examination) findCoded(code string, s Severity, about, advice, what string, args ...any) {
-	what = terminal.Reword(fmt.Sprintf(what, args...))
+	what = terminal.Message(fmt.Sprintf(what, args...))
 	x.findings = append(x.findings, Finding{Severity: s, About: about, What: what, Advice: advice, Code: code})
 }
 

@@ -182,7 +182,7 @@ func TestDoctorFindings(t *testing.T) {
 		}, Warning, "builds", "this program is another build"},
 		{"lag", func(p *patient) { p.statuses[1].Committed = 10 }, Warning, "replica 1", "990 batches behind"},
 		{"doubt", func(p *patient) { p.statuses[1].InDoubt = true }, Warning, "replica 1", "does not vote"},
-		{"damage", func(p *patient) { p.statuses[1].Damage = []string{"the log's end\x1b[2J"} }, Warning, "replica 1", "damaged: the log's end?[2J"},
+		{"damage", func(p *patient) { p.statuses[1].Damage = []string{"the log's end\x1b[2J"} }, Warning, "replica 1", `damaged: the log's end\x1b[2J`},
 		{"cut off", func(p *patient) { p.statuses[1].Peers = 1 }, Wrong, "replica 1", "connections to 1 other replica, and needs 2"},
 		{"its disk is full", func(p *patient) { p.statuses[1].Disk = &observe.DiskUse{FreeBytes: 1 << 20} }, Warning, "replica 1", "has only 1.0 MiB left"},
 		{"small disks", func(p *patient) {

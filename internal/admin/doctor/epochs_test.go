@@ -88,7 +88,7 @@ func TestAChangeIsShownIfFPlusOneReplicasReportIt(t *testing.T) {
 		p.statuses[i].Gateways = []observe.Gateway{{ID: 100}, {ID: 101, Refuses: "unknown operator"}}
 	}
 	report := p.status("epoch 1 with 7 replicas is planned", "4 at e:1 has fetched 3.0 MiB", "5 at f:1 does not answer", " joins ",
-		`says: "no space"`, "cannot follow the change: unknown operator")
+		"says: 'no space'", "cannot follow the change: unknown operator")
 	if ids, err := report.selected([]uint32{0, 6}); err != nil || len(report.Unready(ids, 0)) != 1 {
 		t.Errorf("wait does not wait for the planned replica alone: %v", err)
 	}
@@ -105,7 +105,7 @@ func TestWhatAChangeLeftBehindIsNamed(t *testing.T) {
 	for i := range p.statuses {
 		p.statuses[i].Gateways = []observe.Gateway{}
 	}
-	p.status(`could not erase old keys: "/etc/bfsd-key/key"`, "not connected in epoch 1: g;")
+	p.status("could not erase old keys: /etc/bfsd-key/key", "not connected in epoch 1: g;")
 }
 
 func TestARevokedGatewayIsNotCalledAbsent(t *testing.T) {

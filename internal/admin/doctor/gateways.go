@@ -88,7 +88,7 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 	return found
 }
 
-func (g *gateway) about() string { return fmt.Sprintf("gateway %q", g.name) }
+func (g *gateway) about() string { return "gateway " + terminal.Quote(g.name) }
 
 // gatewayFaults reports gateways that are open, or lack links to running replicas.
 func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/wire"
 )
@@ -64,7 +65,7 @@ func (x *examination) outdatedClients(all Report) (found bool) {
 			advice = all.unlinkableAdvice()
 		}
 		found = true
-		x.find(Warning, fmt.Sprintf("%s %q", kind, x.cluster.FrontEndName(wire.ClientID(id))), advice,
+		x.find(Warning, fmt.Sprintf("%s %s", kind, terminal.Quote(x.cluster.FrontEndName(wire.ClientID(id)))), advice,
 			"it ran release %.20s when it last connected, which %s", releases[id].number, problem)
 	}
 	x.unseenBackups(all, releases)
@@ -76,7 +77,7 @@ func (x *examination) unseenBackups(all Report, releases map[uint32]clientReleas
 	var names []string
 	for _, c := range x.cluster.Clients {
 		if _, seen := releases[uint32(c.ID)]; c.Backup && !seen {
-			names = append(names, fmt.Sprintf("%q", c.Name))
+			names = append(names, terminal.Quote(c.Name))
 		}
 	}
 	if len(names) > 0 && all.KnowsGateways(x.cluster.F()) {

@@ -25,15 +25,15 @@ func TestOutdatedGatewaysAndBackupMachinesAreNamed(t *testing.T) {
 		said      [4]observe.ClientRelease
 		want, not string
 	}{
-		{"a gateway", [4]observe.ClientRelease{old(100), old(100)}, `gateway "desk": it ran release 0.11`, same},
-		{"a backup machine", [4]observe.ClientRelease{old(101), old(101), current}, `backup machine "vault": it ran release 0.11`, same},
+		{"a gateway", [4]observe.ClientRelease{old(100), old(100)}, "gateway desk: it ran release 0.11", same},
+		{"a backup machine", [4]observe.ClientRelease{old(101), old(101), current}, "backup machine vault: it ran release 0.11", same},
 		{"a client that the file lacks", [4]observe.ClientRelease{old(107), old(107)}, "107", same},
 		{"an operator's command", [4]observe.ClientRelease{old(102), old(102)}, same, "admin"},
 		{"a liar", [4]observe.ClientRelease{old(100, 100), current, current, current}, same, "desk"},
 		{"replicas that have missed its upgrade", [4]observe.ClientRelease{current, current, old(101), old(101)}, same, "vault"},
-		{"a gateway of 0.9", [4]observe.ClientRelease{nine, nine}, `gateway "desk": it ran release 0.9`, same},
+		{"a gateway of 0.9", [4]observe.ClientRelease{nine, nine}, "gateway desk: it ran release 0.9", same},
 		{"its upgrade to 0.10", [4]observe.ClientRelease{ten, ten, nine, nine}, same, "desk"},
-		{"no backup since the start", [4]observe.ClientRelease{}, `has used the key "vault" since`, "desk"},
+		{"no backup since the start", [4]observe.ClientRelease{}, "has used the key vault since", "desk"},
 	} {
 		var report Report
 		for id, said := range tc.said {

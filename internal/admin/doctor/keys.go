@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/wire"
@@ -19,9 +20,9 @@ func (x *examination) key(path string) {
 	if err != nil {
 		x.unreadableKey(err)
 	} else if _, err := x.cluster.Keyring(identity); err != nil {
-		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", path, x.Config, err)
+		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", terminal.Quote(path), terminal.Quote(x.Config), err)
 	} else {
-		x.ok("key", "%s is the key of %v, and private", path, identity.Principal)
+		x.ok("key", "%s is the key of %v, and private", terminal.Quote(path), identity.Principal)
 	}
 }
 
@@ -43,7 +44,7 @@ func (x *examination) replicaKeys(id wire.ReplicaID, dir, given string, runs boo
 	if errors.Is(err, fs.ErrNotExist) && x.chain.Epoch() > 0 {
 		const where = "Name its data directory with --dir: the service has /var/lib/bfsd/replica-I."
 		if runs {
-			x.find(Warning, "key", where, "replica %d runs, but %s does not have its key", id, dir)
+			x.find(Warning, "key", where, "replica %d runs, but %s does not have its key", id, terminal.Quote(dir))
 		} else {
 			x.findCoded(badKey, Wrong, "key", where, "%v", clusterdir.KeyLost(id, dir, x.chain.Epoch()))
 		}
@@ -58,16 +59,16 @@ func (x *examination) replicaKeys(id wire.ReplicaID, dir, given string, runs boo
 	case errors.Is(err, clusterdir.ErrKeyLost):
 		x.findCoded(badKey, Wrong, "key", "A copy of its first key does not help: delete such copies.", "%v", err)
 	case err != nil:
-		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", given, x.Config, err)
+		x.findCoded(badKey, Wrong, "key", outdatedKeyAdvice, "%s does not fit %s: %v", given, terminal.Quote(x.Config), err)
 	case s.Role == clusterdir.Retired:
 		x.findCoded(badKey, Wrong, "key", "Switch it off once bfsd member has said so. To serve again, it needs a new key from bfsd member replace or grow.", "this replica %d is retired: it has no key for epoch %d", id, x.chain.Epoch())
 	case s.Role == clusterdir.Newcomer:
-		x.findCoded(newcomerKey, Fine, "key", "", "%s is the key of a newcomer, and private", s.KeyFile)
+		x.findCoded(newcomerKey, Fine, "key", "", "%s is the key of a newcomer, and private", terminal.Quote(s.KeyFile))
 	default:
-		x.ok("key", "%s is the key of replica %d, and private", s.KeyFile, id)
+		x.ok("key", "%s is the key of replica %d, and private", terminal.Quote(s.KeyFile), id)
 		inUse, _ := os.Stat(s.KeyFile) // nil is not the same as any file
 		if old, err := os.Stat(given); err == nil && !os.SameFile(old, inUse) {
-			x.findCoded(oldKey, Warning, "old key", fmt.Sprintf("Delete it, and all copies of it. Keep %s.", s.KeyFile), "%s is of an ended epoch, and useful only to a thief", given)
+			x.findCoded(oldKey, Warning, "old key", fmt.Sprintf("Delete it, and all copies of it. Keep %s.", terminal.Quote(s.KeyFile)), "%s is of an ended epoch, and useful only to a thief", given)
 		}
 	}
 	return s.Role

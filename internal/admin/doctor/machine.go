@@ -102,24 +102,24 @@ func (x *examination) disk(dir string) {
 		err = x.space(store)
 	}
 	if err != nil {
-		x.find(Wrong, "disk", "Create the directory, or name the right one with --dir.", "the data directory %s: %v", dir, err)
+		x.find(Wrong, "disk", "Create the directory, or name the right one with --dir.", "the data directory %s: %v", terminal.Quote(dir), err)
 		return
 	}
 	switch took, err := x.machine.sync(dir); {
 	case errors.Is(err, syscall.ENOSPC):
-		x.find(Wrong, "disk", lowDiskAdvice, "%s lacks the space or the inode for a small file", dir)
+		x.find(Wrong, "disk", lowDiskAdvice, "%s lacks the space or the inode for a small file", terminal.Quote(dir))
 	case errors.Is(err, syscall.EDQUOT):
-		x.find(Wrong, "disk", "Raise the quota of bytes or inodes on that file system, or remove files outside its store.", "a disk quota prevents writing to %s", dir)
+		x.find(Wrong, "disk", "Raise the quota of bytes or inodes on that file system, or remove files outside its store.", "a disk quota prevents writing to %s", terminal.Quote(dir))
 	case errors.Is(err, syscall.EROFS):
-		x.find(Wrong, "disk", "Mount it writable; dmesg shows whether the kernel made it read-only after an error.", "%s is on a read-only file system", dir)
+		x.find(Wrong, "disk", "Mount it writable; dmesg shows whether the kernel made it read-only after an error.", "%s is on a read-only file system", terminal.Quote(dir))
 	case errors.Is(err, os.ErrPermission):
-		x.find(Wrong, "disk", "Run doctor as the replica's user, or make that user the directory's owner.", "nothing can be written to %s: %v", dir, err)
+		x.find(Wrong, "disk", "Run doctor as the replica's user, or make that user the directory's owner.", "nothing can be written to %s: %v", terminal.Quote(dir), err)
 	case err != nil:
-		x.find(Wrong, "disk", x.newDiskAdvice(), "writing to %s fails: %v", dir, err)
+		x.find(Wrong, "disk", x.newDiskAdvice(), "writing to %s fails: %v", terminal.Quote(dir), err)
 	case took > syncAwful:
-		x.find(Wrong, "disk", "Find out what else uses the disk, or use another.", "making a write durable in %s takes %v", dir, took.Round(time.Millisecond))
+		x.find(Wrong, "disk", "Find out what else uses the disk, or use another.", "making a write durable in %s takes %v", terminal.Quote(dir), took.Round(time.Millisecond))
 	case took > syncSlow:
-		x.find(Warning, "disk", "Every write waits for that. An SSD with power-loss protection takes less than a millisecond.", "making a write durable in %s takes %v", dir, took.Round(time.Millisecond))
+		x.find(Warning, "disk", "Every write waits for that. An SSD with power-loss protection takes less than a millisecond.", "making a write durable in %s takes %v", terminal.Quote(dir), took.Round(time.Millisecond))
 	default:
 		x.ok("disk", "making a write durable takes %v", took.Round(10*time.Microsecond))
 	}
@@ -191,7 +191,7 @@ func (x *examination) runsHere(ctx context.Context, me config.Replica) bool {
 // configuration reports settings that are valid but unwise.
 func (x *examination) configuration() {
 	c := x.cluster
-	x.ok("configuration", "%s: %d replicas, of which %d may fail; durability %s", x.Config, c.N(), c.F(), c.Durability)
+	x.ok("configuration", "%s: %d replicas, of which %d may fail; durability %s", terminal.Quote(x.Config), c.N(), c.F(), c.Durability)
 	if c.Epoch.Number > 0 {
 		x.ok("configuration", "the replicas are those of epoch %d", c.Epoch.Number)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -25,12 +26,12 @@ func (x *examination) outdatedFile(all Report) {
 	if len(former) > 0 && (forReplicas || len(dropped) > 0) {
 		x.findCoded(outdatedConfig, Wrong, "configuration", "Install it nowhere. Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
 			"A new operator needs a higher id than any client has had.",
-			"%s is outdated: its operator %s has lost its access", x.Config, listed(former))
+			"%s is outdated: its operator %s has lost its access", terminal.Quote(x.Config), listed(former))
 		return
 	}
 	const advice = copyEntries + " To revoke one, use bfsd gateway remove."
 	if forReplicas && len(dropped) > 0 && !isRescue(x.file, all.vouchedClients(x.file, newOperators)) {
-		x.findCoded(dropsOperators, Warning, "configuration", advice, "%s would drop the operators %s for good", x.Config, listed(dropped))
+		x.findCoded(dropsOperators, Warning, "configuration", advice, "%s would drop the operators %s for good", terminal.Quote(x.Config), listed(dropped))
 	}
 	if !x.besideOperator() {
 		return
@@ -38,7 +39,7 @@ func (x *examination) outdatedFile(all Report) {
 	lacking := all.vouchedClients(x.file, lackingClients)
 	if len(lacking) > 0 {
 		x.find(Warning, "configuration", advice,
-			"%s lacks the clients %s, which lose their access once %d replicas have it", x.Config, listed(lacking), x.cluster.Quorum())
+			"%s lacks the clients %s, which lose their access once %d replicas have it", terminal.Quote(x.Config), listed(lacking), x.cluster.Quorum())
 	}
 }
 
@@ -52,18 +53,18 @@ func (x *examination) ignoredFile(all Report, forReplicas bool) {
 	if all.Supersedes(x.file) {
 		x.findCoded(outdatedConfig, Wrong, "configuration", "Replace it with the file of the present operator: after a rescue, that is in the rescue's directory. "+
 			"If no operator's key is left, or this rescue has expired, run bfsd rescue begin.",
-			"%s is outdated: it has none of the present operators", x.Config)
+			"%s is outdated: it has none of the present operators", terminal.Quote(x.Config))
 		return
 	}
 	strangers := all.Strangers(x.file)
 	if forReplicas && len(strangers) > 0 {
 		x.find(Warning, "configuration", "No file adds a client. Delete their entries, and use bfsd gateway add, bfsd operator add or bfsd backup add-key.",
-			"%s lists the clients %s, which have no access", x.Config, listed(strangers))
+			"%s lists the clients %s, which have no access", terminal.Quote(x.Config), listed(strangers))
 	}
 	_, lacking := all.CompareClients(x.file)
 	if x.besideOperator() && len(lacking) > 0 {
 		x.find(Warning, "configuration", copyEntries+" No file revokes a client: use bfsd gateway remove.",
-			"%s lacks the clients %s, which keep their access", x.Config, listed(lacking))
+			"%s lacks the clients %s, which keep their access", terminal.Quote(x.Config), listed(lacking))
 	}
 }
 

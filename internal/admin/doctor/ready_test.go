@@ -97,7 +97,7 @@ func TestStatusTellsSuspicionsSafely(t *testing.T) {
 	}
 	s := Report{Replicas: []Replica{hostile, {Up: true}, {Up: true}, {Up: true}}}
 	line := s.Line(&config.Cluster{Replicas: make([]config.Replica, 4)})
-	if strings.Contains(line, "\x1b") || len(line) > 4096 || !strings.Contains(line, "replica 0 suspects replica 1: ?[2Jxxx") {
+	if strings.Contains(line, "\x1b") || len(line) > 4096 || !strings.Contains(line, `replica 0 suspects replica 1: \x1b[2Jxxx`) {
 		t.Errorf("%d bytes: %.200s", len(line), line)
 	}
 }

@@ -31,11 +31,11 @@ func (x *examination) space(dir string) error {
 	}
 	switch {
 	case inodes < inodesSpare:
-		x.find(severity, "disk", fewInodesAdvice, "%s has %s left, and %s", dir, terminal.Count(inodes, "inode"), terminal.Size(free))
+		x.find(severity, "disk", fewInodesAdvice, "%s has %s left, and %s", terminal.Quote(dir), terminal.Count(inodes, "inode"), terminal.Size(free))
 	case free < diskSpare:
-		x.find(severity, "disk", lowDiskAdvice, "%s has %s left", dir, terminal.Size(free))
+		x.find(severity, "disk", lowDiskAdvice, "%s has %s left", terminal.Quote(dir), terminal.Size(free))
 	default:
-		x.ok("disk", "%s has %s left", dir, terminal.Size(free))
+		x.ok("disk", "%s has %s left", terminal.Quote(dir), terminal.Size(free))
 	}
 	return nil
 }

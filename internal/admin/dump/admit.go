@@ -8,6 +8,7 @@ import (
 	"bfsd/fsstate"
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/exports"
 	"bfsd/replica/config"
@@ -24,7 +25,7 @@ func admitOnly(plan clusterdir.Plan, machines []string, level fsop.FeatureLevel,
 	certified := exports.CertifiedNames(policy)
 	for _, name := range machines {
 		if !slices.Contains(certified, name) {
-			return nil, exit.With(exit.Usage, fmt.Errorf("--machines: the backup authorizes no client host %q, only these: %s", name, strings.Join(certified, ", ")))
+			return nil, exit.With(exit.Usage, fmt.Errorf("--machines: the backup authorizes no client host %s, only these: %s", terminal.Quote(name), strings.Join(certified, ", ")))
 		}
 	}
 	if level < fsop.LevelClosed && exports.Undecided(policy) {

@@ -76,7 +76,7 @@ type Created struct {
 func (c Create) Run(ctx context.Context) (_ *Created, err error) {
 	defer fsservice.CatchLostPage(&err)
 	if err := fsop.CheckSnapshotName(c.Snapshot); c.Snapshot != "" && err != nil {
-		return nil, exit.With(exit.Usage, fmt.Errorf("--snapshot %q: %w", c.Snapshot, err))
+		return nil, exit.With(exit.Usage, fmt.Errorf("--snapshot %s: %w", terminal.Quote(c.Snapshot), err))
 	}
 	if err := backup.CheckName(c.Output); err != nil {
 		return nil, exit.With(exit.Usage, fmt.Errorf("--output: %w", err))
@@ -85,7 +85,7 @@ func (c Create) Run(ctx context.Context) (_ *Created, err error) {
 	if c.Force && c.Output != "-" {
 		c.Output, err = followOwnLinks(c.Output, c.Tell)
 		if err != nil {
-			return nil, fmt.Errorf("writing the backup to %s: %w", c.givenOutput, err)
+			return nil, fmt.Errorf("writing the backup to %s: %w", terminal.Quote(c.givenOutput), err)
 		}
 	}
 	if err := c.free(); err != nil {
@@ -187,7 +187,7 @@ func (c Create) past(whole *fsstate.Snapshot, pages *spill.Pages) (*fsstate.Snap
 	state.CachePages(pages, pagesAtHand)
 	closed, err := whole.CopySnapshot(c.Snapshot, state, func(key, value []byte) error { return pages.Keep(key, value, 0) })
 	if err != nil {
-		return nil, fmt.Errorf("reading snapshot %s: %w", c.Snapshot, err)
+		return nil, fmt.Errorf("reading snapshot %s: %w", terminal.Quote(c.Snapshot), err)
 	}
 	if closed {
 		c.Tell("the snapshot does not have today's exported and write-once directories at their paths, so a cluster made from this backup allows nobody until bfsd export-policy set says whom")
@@ -202,16 +202,16 @@ func (c Create) free() error {
 		return nil
 	}
 	if info, err := os.Stat(c.Output); err == nil && !info.Mode().IsRegular() {
-		return exit.With(exit.Usage, fmt.Errorf("--output %s is not a file: choose another name, or let --output - write to standard output and redirect that", c.Output))
+		return exit.With(exit.Usage, fmt.Errorf("--output %s is not a file: choose another name, or let --output - write to standard output and redirect that", terminal.Quote(c.Output)))
 	}
 	if _, err := os.Lstat(c.Output); err == nil && !c.Force {
-		return exit.With(exit.Usage, fmt.Errorf("--output %s exists; choose another name, or overwrite it with --force", c.Output))
+		return exit.With(exit.Usage, fmt.Errorf("--output %s exists; choose another name, or overwrite it with --force", terminal.Quote(c.Output)))
 	}
 	if _, err := os.Stat(filepath.Dir(c.Output)); err != nil { // known before the copy, which may take long
-		return fmt.Errorf("writing the backup to %s: there is no such directory, or it is closed: %w", c.Output, err)
+		return fmt.Errorf("writing the backup to %s: there is no such directory, or it is closed: %w", terminal.Quote(c.Output), err)
 	}
 	if err := checkWritable(filepath.Dir(c.Output)); err != nil {
-		return fmt.Errorf("writing the backup to %s: %w; choose another --output", c.Output, err)
+		return fmt.Errorf("writing the backup to %s: %w; choose another --output", terminal.Quote(c.Output), err)
 	}
 	return nil
 }
@@ -299,7 +299,7 @@ func (c Create) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	cluster := epochs.Chain().Cluster()
 	found := clusterdir.FindKey(filepath.Dir(c.Config), cluster.Clients, func(g *config.Client) bool { return g.Backup })
 	if found == "" {
-		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s backup add-key backup --config %s)", c.Config, terminal.OwnName(), terminal.Quote(c.Config))
+		return origin{}, fmt.Errorf("%s names no client for backups: make one (%s backup add-key backup --config %s)", terminal.Quote(c.Config), terminal.OwnName(), terminal.Quote(c.Config))
 	}
 	path := cmp.Or(c.Key, found)
 	release, err := clusterdir.LockKey(ctx, path, "backup", "bfsd backup create or bfsd mirror", c.Timeout-spent)
@@ -313,14 +313,14 @@ func (c Create) copy(ctx context.Context, file *config.Cluster, epochs *follow.K
 	}
 	listed := func(g config.Client) bool { return g.ID == wire.ClientID(identity.Principal.ID) }
 	if identity.Cluster == cluster.ID && identity.Principal.Role == wire.RoleClient && !slices.ContainsFunc(cluster.Clients, listed) {
-		return origin{}, fmt.Errorf("%s lacks this key, so either that file is outdated, or %w", c.Config, refusal.Explain(path, "backup add-key"))
+		return origin{}, fmt.Errorf("%s lacks this key, so either that file is outdated, or %w", terminal.Quote(c.Config), refusal.Explain(path, "backup add-key"))
 	}
 	keys, err := cluster.Keyring(identity)
 	if err != nil {
 		return origin{}, err
 	}
 	if id := identity.Principal; id.Role == wire.RoleClient && !slices.ContainsFunc(cluster.Clients, func(g config.Client) bool { return g.Backup && g.ID == wire.ClientID(id.ID) }) {
-		return origin{}, fmt.Errorf("%s is the key of %v, which is no backup, so the replicas would refuse it; use that of a client with backup = true in %s", path, id, c.Config)
+		return origin{}, fmt.Errorf("%s is the key of %v, which is no backup, so the replicas would refuse it; use that of a client with backup = true in %s", terminal.Quote(path), id, terminal.Quote(c.Config))
 	}
 	whileWaiting, afterTimeout := c.advice()
 	defer doctor.ExplainWait(ctx, cluster, c.Config, func(reason string) { c.Tell(reason + whileWaiting) })()

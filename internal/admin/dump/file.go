@@ -15,6 +15,7 @@ import (
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/hole"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 )
 
@@ -39,7 +40,7 @@ func writeFileAs(ctx context.Context, path, name string, write func(io.Writer) e
 		return 0, errors.Join(fmt.Errorf("giving the backup its name: %w", err), os.Remove(partial))
 	}
 	if err := clusterdir.Sync(filepath.Dir(path)); err != nil {
-		return 0, fmt.Errorf("making the name of a file in %s durable: %w", filepath.Dir(path), err)
+		return 0, fmt.Errorf("making the name of a file in %s durable: %w", terminal.Quote(filepath.Dir(path)), err)
 	}
 	return count.n, nil
 }
@@ -50,7 +51,7 @@ func checkWritable(dir string) error {
 	probe, err := os.CreateTemp(dir, ".bfsd-probe-")
 	var failed *fs.PathError
 	if errors.As(err, &failed) { // its path is the probe's, which the user does not know
-		return fmt.Errorf("no file can be made in %s: %w", dir, failed.Err)
+		return fmt.Errorf("no file can be made in %s: %w", terminal.Quote(dir), failed.Err)
 	}
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ func (c Create) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
 	}
 	m, err := mirror.Open(c.Mirror)
 	if err != nil {
-		return nil, fmt.Errorf("opening the mirror %s: %w", c.Mirror, err)
+		return nil, fmt.Errorf("opening the mirror %s: %w", terminal.Quote(c.Mirror), err)
 	}
 	defer m.Close()
 	done, err := c.update(ctx, m, file, text, u)
@@ -57,7 +57,7 @@ func (c Create) UpdateMirror(ctx context.Context, u Update) (*Mirrored, error) {
 		err = errors.Join(fmt.Errorf("%w; the mirror keeps what its last run has brought: give it more space, and delete nothing in it", err), m.Shrink(ctx))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("updating the mirror %s: %w", c.Mirror, err)
+		return nil, fmt.Errorf("updating the mirror %s: %w", terminal.Quote(c.Mirror), err)
 	}
 	return done, nil
 }
@@ -148,7 +148,7 @@ func admit(m *mirror.Mirror, discard string) error {
 	case discard == "":
 		return nil
 	case m.State() == nil || discard != StateName(m.State()):
-		return exit.With(exit.Usage, fmt.Errorf("--discard %q does not name the state that it has; run bfsd mirror without that flag", discard))
+		return exit.With(exit.Usage, fmt.Errorf("--discard %s does not name the state that it has; run bfsd mirror without that flag", terminal.Quote(discard)))
 	}
 	m.Discard()
 	return nil
@@ -176,7 +176,7 @@ func (c Create) epochsSince(s *mirror.State, file *config.Cluster) (*follow.Keep
 		return nil, err
 	}
 	if own.file.ID != file.ID || own.file.Seed != file.Seed { // a cluster in memory has a new seed at each start
-		return nil, fmt.Errorf("%w than the cluster of %s; keep it, and choose another --dir", ErrOtherFiles, c.Config)
+		return nil, fmt.Errorf("%w than the cluster of %s; keep it, and choose another --dir", ErrOtherFiles, terminal.Quote(c.Config))
 	}
 	known, err := history{epochs.Chain(), file}.with(own.Links(), (*epoch.Chain).Extend)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"bfsd/internal/admin/backup"
 	"bfsd/internal/admin/mirror"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/base/tree"
 	"bfsd/internal/server/fsservice"
 	"bfsd/internal/server/spill"
@@ -87,7 +88,7 @@ func (c Restore) checkPaths() error {
 		return nil
 	}
 	if err := checkWritable(c.place().Dir()); err != nil {
-		return fmt.Errorf("writing the new cluster to %s: %w; choose another --dir", c.Dir, err)
+		return fmt.Errorf("writing the new cluster to %s: %w; choose another --dir", terminal.Quote(c.Dir), err)
 	}
 	return nil
 }
@@ -142,5 +143,5 @@ func (c Restore) explain(err error) error {
 	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, tree.ErrDamaged) {
 		return c.damaged(err)
 	}
-	return fmt.Errorf("%s: %w", c.Archive, err)
+	return fmt.Errorf("%s: %w", terminal.Quote(c.Archive), err)
 }

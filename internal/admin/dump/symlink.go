@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"bfsd/internal/base/terminal"
 )
 
 // symlinksMax is the number of links that Linux follows in one path.
@@ -22,7 +24,7 @@ func followOwnLinks(path string, warn func(reason string)) (string, error) {
 		}
 		owner := int(info.Sys().(*syscall.Stat_t).Uid)
 		if owner != 0 && owner != os.Geteuid() {
-			warn("the symbolic link " + path + " belongs to another user, so the backup replaces the link, not its target")
+			warn("the symbolic link " + terminal.Quote(path) + " belongs to another user, so the backup replaces the link, not its target")
 			return path, nil
 		}
 		path, err = linkTarget(path)

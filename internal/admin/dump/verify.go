@@ -50,13 +50,13 @@ func (c Restore) Verify(b *backup.Backup) (*config.Cluster, string, error) {
 }
 
 func (c Restore) damaged(err error) error {
-	return exit.With(exit.Damaged, fmt.Errorf("%s: %w", c.Archive, err))
+	return exit.With(exit.Damaged, fmt.Errorf("%s: %w", terminal.Quote(c.Archive), err))
 }
 
 // unproven is for a backup that is whole, and may be genuine.
 func (c Restore) unproven(why string) error {
 	return fmt.Errorf("%s is whole, but %s cannot prove who made it: %s give --trust a cluster.toml from the time of the backup. "+
-		"With --no-trust, the copy in the backup is used, which reveals no forgery", c.Archive, c.Trust, why)
+		"With --no-trust, the copy in the backup is used, which reveals no forgery", terminal.Quote(c.Archive), c.Trust, why)
 }
 
 // Loss says what had been lost when an archive was written; "" if nothing.
@@ -87,10 +87,10 @@ func (c Restore) unsigned(m *backup.Manifest) error {
 	}
 	if m.Checkpoint != nil {
 		return fmt.Errorf("%s is whole, but nobody signed its changes after checkpoint %d: only the disk of one replica had them (bfsd backup create --stopped). "+
-			"If you trust that disk, keep them with --no-trust; or give them up with --drop-unsigned, although users may have saved them", c.Archive, m.Checkpoint.Sequence)
+			"If you trust that disk, keep them with --no-trust; or give them up with --drop-unsigned, although users may have saved them", terminal.Quote(c.Archive), m.Checkpoint.Sequence)
 	}
 	return fmt.Errorf("%s is whole, but nobody signed it: it has a single snapshot (bfsd backup create --snapshot), or changes that only the disk of one replica had (--stopped); "+
-		"if you trust where it comes from, use --no-trust", c.Archive)
+		"if you trust where it comes from, use --no-trust", terminal.Quote(c.Archive))
 }
 
 func (c Restore) trustedFile() (*config.Cluster, error) {
@@ -108,7 +108,7 @@ func (c Restore) trustedHistory(own history) (history, error) {
 		return history{}, err
 	}
 	if file.ID != own.file.ID {
-		return history{}, exit.With(exit.Damaged, fmt.Errorf("%s is a backup of cluster %v, %s is of cluster %v; if you mean the former, give --trust its cluster.toml", c.Archive, own.file.ID, c.Trust, file.ID))
+		return history{}, exit.With(exit.Damaged, fmt.Errorf("%s is a backup of cluster %v, %s is of cluster %v; if you mean the former, give --trust its cluster.toml", terminal.Quote(c.Archive), own.file.ID, c.Trust, file.ID))
 	}
 	stored, err := follow.Open(file, clusterdir.Chain(filepath.Dir(c.Trust), file))
 	if err != nil {
@@ -155,7 +155,7 @@ func (c Restore) disbelieve(own, known history, at wire.CheckpointRef, claimed S
 	}
 	if err != nil || claimed.Epoch < known.Missing() || own.Missing() > known.Epoch() {
 		return c.unproven(fmt.Sprintf("the backup is of epoch %d, that file of epoch %d, and links between them are missing. Copy %s from a replica's data directory beside that file, or",
-			own.Epoch(), known.file.Epoch.Number, filepath.Base(clusterdir.Chain("", known.file))))
+			own.Epoch(), known.file.Epoch.Number, terminal.Quote(filepath.Base(clusterdir.Chain("", known.file)))))
 	}
 	old, err := own.in(claimed.Epoch)
 	if err != nil || claimed.Sealed || trusted.Epoch != old.Epoch || trusted.N() != old.N() {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/listen"
 )
 
@@ -99,7 +100,7 @@ func sourceFor(host string) (string, error) {
 func checkOwn(host string) error {
 	ip := net.ParseIP(host)
 	if ip == nil || ip.IsLoopback() || ip.IsUnspecified() {
-		return usagef("--address must be an IP address at which the hosts reach this machine, and %q is none", host)
+		return usagef("--address must be an IP address at which the hosts reach this machine, and %s is none", terminal.Quote(host))
 	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: ip})
 	if err != nil {

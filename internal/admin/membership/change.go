@@ -86,7 +86,7 @@ func usagef(format string, args ...any) error {
 func (c *Change) Check() (err error) {
 	if c.Hosts, err = clusterdir.Hosts(c.Hosts); err != nil {
 		if c.Kind == Replace {
-			return usagef("--host %q: want only the name or address of a machine; --port sets the replica's ports", c.Hosts[0])
+			return usagef("--host %s: want only the name or address of a machine; --port sets the replica's ports", terminal.Quote(c.Hosts[0]))
 		}
 		return err
 	}
@@ -96,7 +96,7 @@ func (c *Change) Check() (err error) {
 	case len(c.Public) > 0 && len(c.Public) != len(c.Hosts):
 		return usagef("--public names %s: want one for each new machine, in the same order", terminal.Count(len(c.Public), "key"))
 	case c.Listen != "" && net.ParseIP(c.Listen) == nil:
-		return usagef("--listen %q: want an IP address of the new machine without a port, or 0.0.0.0 for all", c.Listen)
+		return usagef("--listen %s: want an IP address of the new machine without a port, or 0.0.0.0 for all", terminal.Quote(c.Listen))
 	case c.Port < 0 || c.Port > 1<<16-portsEach:
 		return usagef("--port %d: a replica needs that port and the next two, from 1 to 65535", c.Port)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 	"bfsd/replica/config"
 	"bfsd/replica/epoch"
@@ -65,7 +66,7 @@ func (r *run) prepareFile() error {
 		return err
 	}
 	if len(corrected) > 0 {
-		r.sayf("%s differed from the cluster in %s, and now has the cluster's settings. Compare its [recovery] with a replica's file.", r.Config, strings.Join(corrected, ", "))
+		r.sayf("%s differed from the cluster in %s, and now has the cluster's settings. Compare its [recovery] with a replica's file.", terminal.Quote(r.Config), strings.Join(corrected, ", "))
 	}
 	return r.operator.SaveReplicas()
 }
@@ -93,7 +94,7 @@ func (r *run) checkExports(next group) (exposed bool, err error) {
 		}
 		for _, leaving := range now.Replicas[min(len(next), now.N()):] {
 			if name := now.FrontEndName(wire.ClientID(leaving.ID)); slices.Contains(e.FrontEnds, name) {
-				return false, fmt.Errorf("the export of %q names %s, which would leave: take it out with bfsd export-policy set", e.Path, name)
+				return false, fmt.Errorf("the export of %s names %s, which would leave: take it out with bfsd export-policy set", terminal.Quote(e.Path), name)
 			}
 		}
 	}

@@ -26,8 +26,8 @@ func (s *survey) checkDurability(path string) error {
 	}
 	for _, d := range []config.Durability{config.Disk, config.OS, config.Memory} {
 		if said[d] > max(s.now.F(), said[s.now.Durability]) {
-			return fmt.Errorf("%s has durability %q, and new replicas would get that, but the cluster runs with %q: correct that line, and compare [recovery] with a replica's cluster.toml, too",
-				path, s.now.Durability, d)
+			return fmt.Errorf("%s has durability %s, and new replicas would get that, but the cluster runs with %s: correct that line, and compare [recovery] with a replica's cluster.toml, too",
+				terminal.Quote(path), s.now.Durability, d)
 		}
 	}
 	return nil
@@ -40,7 +40,7 @@ func (s *survey) misconfigured(planned []doctor.Replica, checkpoint uint64) (fau
 		switch a := &planned[id]; {
 		case !a.Joins():
 		case a.Durability != string(s.now.Durability):
-			faults = append(faults, fmt.Sprintf("the new replica %d has durability %q instead of %q: restart it with this cluster.toml", id, a.Durability, s.now.Durability))
+			faults = append(faults, fmt.Sprintf("the new replica %d has durability %s instead of %s: restart it with this cluster.toml", id, terminal.Quote(a.Durability), s.now.Durability))
 		case checkpoint > 0 && a.Stable >= checkpoint && len(a.Overruled) > 0:
 			faults = append(faults, fmt.Sprintf("the file of the new replica %d differs from the cluster in %s: repeat this command, and restart that replica with this cluster.toml",
 				id, strings.Join(a.Overruled, ", ")))

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -42,7 +43,7 @@ func loadRecord(dir string, cluster auth.ClusterID) (*record, error) {
 	}
 	r := new(record)
 	if json.Unmarshal(data, r) != nil || r.Cluster != cluster || r.Done < 0 || r.Done > len(r.Steps) {
-		return nil, fmt.Errorf("%s describes no change of this cluster: remove it, and look at bfsd member list", recordPath(dir))
+		return nil, fmt.Errorf("%s describes no change of this cluster: remove it, and look at bfsd member list", terminal.Quote(recordPath(dir)))
 	}
 	return r, nil
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"bfsd/internal/base/syscalls"
+	"bfsd/internal/base/terminal"
 )
 
 // locate returns a digest that differs between a mirror and its copy. A copy of the files has
@@ -26,7 +27,7 @@ func (m *Mirror) locate() (string, error) {
 	}
 	birth, _, err := syscalls.Birth(path)
 	if err != nil {
-		return "", fmt.Errorf("looking at %s: %w", path, err)
+		return "", fmt.Errorf("looking at %s: %w", terminal.Quote(path), err)
 	}
 	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", machine, path, birth))

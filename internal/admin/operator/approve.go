@@ -24,7 +24,7 @@ const proposeAgain = "Nothing has changed. If the change is still wanted, propos
 // Review has the replicas check a proposal, and describes what its signed bytes say.
 func (o *Operator) Review(file *ProposalFile) (*Review, error) {
 	if file.Cluster != o.Cluster.ID {
-		return nil, fmt.Errorf("the proposal is for the cluster %v, and %s is that of %v: name the right cluster.toml with --config", file.Cluster, o.options.Config, o.Cluster.ID)
+		return nil, fmt.Errorf("the proposal is for the cluster %v, and %s is that of %v: name the right cluster.toml with --config", file.Cluster, terminal.Quote(o.options.Config), o.Cluster.ID)
 	}
 	if err := o.submit(file, true); err != nil {
 		return nil, err

@@ -181,7 +181,7 @@ func TestAPlanThatLiesAboutThePresentIsNotShown(t *testing.T) {
 		_, err := c.bob.Review(c.propose(c.plan(lie)))
 		c.says(err, "outdated or forged")
 	}
-	if shown := c.approve(c.propose(c.plan(moveOne))); !strings.Contains(shown, `Replica 3 gets NEW addresses: peers "127.0.0.9:1"`) {
+	if shown := c.approve(c.propose(c.plan(moveOne))); !strings.Contains(shown, "Replica 3 gets NEW addresses: peers 127.0.0.9:1") {
 		t.Errorf("bob has read:\n%s", shown)
 	}
 }
@@ -201,7 +201,7 @@ func TestANewGatewayAndItsExportsAreOneProposal(t *testing.T) {
 		return err
 	}
 	shown := c.approve(c.propose(add))
-	for _, want := range []string{`NEW:   "/", read-only`, `through the new "laptop"`, `Add the gateway "laptop"`} {
+	for _, want := range []string{"NEW:   /, read-only", "through the new laptop", "Add the gateway laptop"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("bob has not read %q:\n%s", want, shown)
 		}
@@ -246,7 +246,7 @@ func TestNamesInAProposalStayText(t *testing.T) {
 	c := newGuardedCouncil(t)
 	review, err := c.bob.Review(c.proposeSnapshots(fsop.SnapshotSetCommand{Delete: []string{"x\x1b[2K\rTake\n\u202e"}}))
 	kit.Must(t, err)
-	if want := `Delete the snapshot "x\x1b[2K\rTake\n\u202e" for good.`; len(review.Lines) != 1 || review.Lines[0] != want {
+	if want := `Delete the snapshot $'x\x1b[2K\x0dTake\x0a\xe2\x80\xae' for good.`; len(review.Lines) != 1 || review.Lines[0] != want {
 		t.Errorf("bob reads %q", review.Lines)
 	}
 }
@@ -260,9 +260,9 @@ func TestAProposalSaysWhichDirectoriesStopBeingWriteOnce(t *testing.T) {
 		seals []fsop.Seal
 		want  string
 	}{
-		{[]fsop.Seal{archive}, `"/" becomes write-once: files are sealed after 1h, and kept for 2557d.`},
-		{[]fsop.Seal{archive, brief}, `WARNING: "/a" gets other times: files are sealed after 1h, and kept for 2h.`},
-		{[]fsop.Seal{}, `WARNING: "/" stops being write-once`},
+		{[]fsop.Seal{archive}, "/ becomes write-once: files are sealed after 1h, and kept for 2557d."},
+		{[]fsop.Seal{archive, brief}, "WARNING: /a gets other times: files are sealed after 1h, and kept for 2h."},
+		{[]fsop.Seal{}, "WARNING: / stops being write-once"},
 	} {
 		shown := c.approve(c.propose(func() error {
 			_, err := c.ann.sendPolicy("", &fsop.PolicyCommand{Replaces: uint64(version), Exports: []fsop.Export{{Path: "/"}, {Path: "/a"}}, Seals: &step.seals})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -60,7 +61,7 @@ func (o *Operator) AddOperator(name string, key OwnKey) error {
 		}
 	}
 	if err := o.Cluster.Save(o.options.Config); err != nil {
-		return fmt.Errorf("the replicas accept %s, but %s could not be updated, which the same command does when you repeat it: %w", name, o.options.Config, err)
+		return fmt.Errorf("the replicas accept %s, but %s could not be updated, which the same command does when you repeat it: %w", name, terminal.Quote(o.options.Config), err)
 	}
 	return nil
 }

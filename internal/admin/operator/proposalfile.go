@@ -12,6 +12,7 @@ import (
 
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth"
 )
 
@@ -45,7 +46,7 @@ func ReadProposal(path string) (*ProposalFile, error) {
 	}
 	file, err := parseProposal(data)
 	if err != nil {
-		return nil, fmt.Errorf("%s is no valid proposal: %w. Ask for the file that --propose has written, unchanged", path, err)
+		return nil, fmt.Errorf("%s is no valid proposal: %w. Ask for the file that --propose has written, unchanged", terminal.Quote(path), err)
 	}
 	return file, nil
 }
@@ -87,7 +88,7 @@ func CheckProposalPath(path string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s exists, and is no proposal: choose another name", path)
+	return fmt.Errorf("%s exists, and is no proposal: choose another name", terminal.Quote(path))
 }
 
 // Write replaces a file. Only its owner may read it, because some commands contain a secret.

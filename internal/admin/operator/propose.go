@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/epoch"
 )
 
@@ -101,5 +102,5 @@ func (o *Operator) refuseSecondKey(name, advice string) error {
 	if err != nil || required == 1 {
 		return err
 	}
-	return fmt.Errorf("this cluster requires %d operators, so %s must make the key, or you would have two; nothing has changed. %s", required, name, advice)
+	return fmt.Errorf("this cluster requires %d operators, so %s must make the key, or you would have two; nothing has changed. %s", required, terminal.Quote(name), advice)
 }

@@ -6,7 +6,6 @@ package proposal
 import (
 	"errors"
 	"fmt"
-	"strconv"
 
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/terminal"
@@ -28,7 +27,7 @@ type Situation struct {
 // Name returns a front end's name for people.
 func (s *Situation) Name(id fsop.FrontEnd) string {
 	if c := s.client(id); c != nil {
-		return terminal.Printable(c.Name)
+		return terminal.QuoteASCII(c.Name)
 	}
 	if id < fsop.FirstGateway {
 		return fmt.Sprint("replica-", id)
@@ -67,9 +66,6 @@ type text struct {
 func (t *text) say(format string, args ...any) {
 	t.lines = append(t.lines, fmt.Sprintf(format, args...))
 }
-
-// quoted shows a name from the proposal. Only ASCII stays, so that no two names look alike.
-func quoted(name string) string { return strconv.QuoteToASCII(name) }
 
 var errNoWords = errors.New("the proposal has a command that this release cannot explain")
 

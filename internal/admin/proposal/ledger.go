@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/epoch"
 )
 
@@ -49,21 +50,21 @@ func (t *text) plan(plan *epoch.Change) error {
 		case addresses(&r) != addresses(&present[id]):
 			t.say("  Replica %d gets NEW addresses: %s.", id, addresses(&r))
 		default:
-			t.say("  Replica %d stays at %s.", id, quoted(r.Peer))
+			t.say("  Replica %d stays at %s.", id, terminal.QuoteASCII(r.Peer))
 		}
 	}
 	for id, r := range present {
 		if id >= len(plan.Replicas) || plan.Replicas[id].New {
-			t.say("  The present replica %d, at %s, is RETIRED for good.", id, quoted(r.Peer))
+			t.say("  The present replica %d, at %s, is RETIRED for good.", id, terminal.QuoteASCII(r.Peer))
 		}
 	}
 	return nil
 }
 
 func addresses(r *epoch.Replica) string {
-	all := fmt.Sprintf("peers %s, NFS %s, status %s", quoted(r.Peer), quoted(r.NFS), quoted(r.Status))
+	all := fmt.Sprintf("peers %s, NFS %s, status %s", terminal.QuoteASCII(r.Peer), terminal.QuoteASCII(r.NFS), terminal.QuoteASCII(r.Status))
 	if r.Listen != "" {
-		all += ", listening on " + quoted(r.Listen)
+		all += ", listening on " + terminal.QuoteASCII(r.Listen)
 	}
 	return all
 }

@@ -27,7 +27,7 @@ func (t *text) member(id fsop.FrontEnd) string {
 	if c == nil {
 		return t.Name(id)
 	}
-	return fmt.Sprintf("the %s %s (%d)", role(c.Operator, c.Backup), quoted(c.Name), id)
+	return fmt.Sprintf("the %s %s (%d)", role(c.Operator, c.Backup), terminal.QuoteASCII(c.Name), id)
 }
 
 func (t *text) settings(o *fsop.SettingsCommand) error {
@@ -45,7 +45,7 @@ func (t *text) settings(o *fsop.SettingsCommand) error {
 		t.say("Revoke %s for good.", t.member(id))
 	}
 	for _, m := range o.Add {
-		t.say("Add the %s %s (%d).", role(m.Operator, m.Backup), quoted(m.Name), m.ID)
+		t.say("Add the %s %s (%d).", role(m.Operator, m.Backup), terminal.QuoteASCII(m.Name), m.ID)
 		if m.Backup {
 			t.say("  It can read all files.")
 		}

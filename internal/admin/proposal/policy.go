@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 )
 
@@ -44,7 +45,7 @@ func (t *text) entries(policy []fsop.Export) (lines []string) {
 	for i := range policy {
 		e := &policy[i]
 		access := either(e.ReadOnly, "read-only", "read and write")
-		lines = append(lines, fmt.Sprintf("%s, %s, %s, through %s, for %s", quoted(e.Path), access, users(e), t.frontEnds(e), machines(e)))
+		lines = append(lines, fmt.Sprintf("%s, %s, %s, through %s, for %s", terminal.QuoteASCII(e.Path), access, users(e), t.frontEnds(e), machines(e)))
 	}
 	return lines
 }
@@ -86,7 +87,7 @@ func (t *text) frontEnd(id fsop.FrontEnd) string {
 			continue
 		}
 		if i := slices.IndexFunc(o.Add, func(m fsop.Member) bool { return m.ID == id }); i >= 0 {
-			return "the new " + quoted(o.Add[i].Name)
+			return "the new " + terminal.QuoteASCII(o.Add[i].Name)
 		}
 	}
 	return t.Name(id)
@@ -122,7 +123,7 @@ func (t *text) seals(step fsop.Step, o *fsop.PolicyCommand) error {
 	}
 	slices.Sort(paths)
 	for _, path := range slices.Compact(paths) {
-		t.seal(quoted(path), exports.SealAt(now.Seals, path), exports.SealAt(*o.Seals, path))
+		t.seal(terminal.QuoteASCII(path), exports.SealAt(now.Seals, path), exports.SealAt(*o.Seals, path))
 	}
 	return nil
 }

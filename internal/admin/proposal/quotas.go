@@ -19,13 +19,13 @@ func (t *text) quotas(o *fsop.QuotaCommand) {
 		}
 	}
 	for _, q := range o.Exports {
-		t.say("Set the quota of the export %s to %s.", quoted(q.Path), limits(q.MaxBytes, q.MaxFiles, "no limit"))
+		t.say("Set the quota of the export %s to %s.", terminal.QuoteASCII(q.Path), limits(q.MaxBytes, q.MaxFiles, "no limit"))
 	}
 }
 
 func (t *text) dirQuotas(o *fsop.DirQuotaCommand) {
 	for _, q := range o.Dirs {
-		t.say("Set the quota of the directory %s to %s.", quoted(q.Path), limits(q.MaxBytes, q.MaxFiles, "the default"))
+		t.say("Set the quota of the directory %s to %s.", terminal.QuoteASCII(q.Path), limits(q.MaxBytes, q.MaxFiles, "the default"))
 		t.say("  That of each subdirectory is %s.", limits(q.EachBytes, q.EachFiles, "no limit"))
 	}
 }

@@ -2,15 +2,16 @@ package proposal
 
 import (
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/exports"
 )
 
 func (t *text) snapshotSet(o *fsop.SnapshotSetCommand) {
 	for _, name := range o.Delete {
-		t.say("Delete the snapshot %s for good.", quoted(name))
+		t.say("Delete the snapshot %s for good.", terminal.QuoteASCII(name))
 	}
 	if o.Create != "" {
-		t.say("Take the snapshot %s.", quoted(o.Create))
+		t.say("Take the snapshot %s.", terminal.QuoteASCII(o.Create))
 	}
 	switch s := o.Schedule; {
 	case s == nil:
@@ -26,9 +27,9 @@ func (t *text) snapshotSet(o *fsop.SnapshotSetCommand) {
 func (t *text) snapshot(o *fsop.SnapshotCommand) {
 	switch {
 	case o.Keep != "":
-		t.say("Keep the snapshot %s until it is deleted.", quoted(o.Keep))
+		t.say("Keep the snapshot %s until it is deleted.", terminal.QuoteASCII(o.Keep))
 	case o.Directory != "":
-		t.say("Call the hidden directory of the snapshots %s.", quoted(o.Directory))
+		t.say("Call the hidden directory of the snapshots %s.", terminal.QuoteASCII(o.Directory))
 	case o.Cancel:
 		t.say("Stop the running restore where it is.")
 	case o.Restore != nil:
@@ -38,12 +39,12 @@ func (t *text) snapshot(o *fsop.SnapshotCommand) {
 
 func (t *text) restore(r *fsop.RestoreCommand) {
 	if r.To == "" {
-		t.say("Set %s and all below it back to the snapshot %s. Newer files and changes there are removed.", quoted(r.Path), quoted(r.Snapshot))
+		t.say("Set %s and all below it back to the snapshot %s. Newer files and changes there are removed.", terminal.QuoteASCII(r.Path), terminal.QuoteASCII(r.Snapshot))
 	} else {
-		t.say("Copy %s of the snapshot %s to the new path %s.", quoted(r.Path), quoted(r.Snapshot), quoted(r.To))
+		t.say("Copy %s of the snapshot %s to the new path %s.", terminal.QuoteASCII(r.Path), terminal.QuoteASCII(r.Snapshot), terminal.QuoteASCII(r.To))
 	}
 	if r.Open {
 		t.say("  WARNING: the files may come into an export that other machines use.")
 	}
-	t.say("  The snapshot %s is taken first.", quoted(r.Undo))
+	t.say("  The snapshot %s is taken first.", terminal.QuoteASCII(r.Undo))
 }

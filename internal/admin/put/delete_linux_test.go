@@ -91,7 +91,7 @@ func TestDeleteReplacesOtherTypesAndADryRunListsItsVictims(t *testing.T) {
 	m.deletes, m.exclude = true, []string{".snapshot"}
 	told, err := m.try(DryRun)
 	kit.Must(t, err)
-	victims := strings.Fields(strings.NewReplacer(`would delete "/to/`, "", `"`, "").Replace(told))
+	victims := strings.Fields(strings.ReplaceAll(told, "would delete /to/", ""))
 	slices.Sort(victims)
 	if strings.Join(victims, " ") != "build build/o door gone gone/d gone/d/f rc" {
 		t.Errorf("the plan is:\n%s", told)
@@ -143,7 +143,7 @@ func TestDeleteRefusesTheParentOfTheCopyAsItsTarget(t *testing.T) {
 	m.deletes = true
 	m.must(Copy)
 	m.from += "/home"
-	m.fails(Copy, `would remove "/to/home"`)
+	m.fails(Copy, "would remove /to/home")
 	m.has("home home/f other")
 	m.from += "/"
 	m.must(Copy)
@@ -183,7 +183,7 @@ func TestAPathFromAMessageIsRefusedAsAPatternAndTheAdviceProtectsIt(t *testing.T
 	m.sh("rm new")
 	for _, pattern := range []string{"/to/new", m.from + "/new"} {
 		err := RefuseWholePaths([]string{pattern}, m.from+"/", "/to")
-		if err == nil || !strings.Contains(err.Error(), `write "/new"`) {
+		if err == nil || !strings.Contains(err.Error(), "write /new") {
 			t.Errorf("%s: %v", pattern, err)
 		}
 	}
@@ -202,7 +202,7 @@ func TestADirectoryThatStaysForItsExcludedFilesIsNamed(t *testing.T) {
 	m.deletes, m.exclude = true, []string{"*.o"}
 	for _, mode := range []Mode{DryRun, Copy, Check} {
 		told, err := m.try(mode)
-		if err != nil || !strings.Contains(told, `"/to/gone": only in the cluster`) {
+		if err != nil || !strings.Contains(told, "/to/gone: only in the cluster") {
 			t.Errorf("mode %d: %v\n%s", mode, err, told)
 		}
 	}

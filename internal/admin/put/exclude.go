@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 )
 
 // Patterns select names as the option --exclude of rsync(1) does. Each is matched against a path
@@ -33,7 +34,7 @@ func ParsePatterns(texts []string) (Patterns, error) {
 	for _, text := range texts {
 		re, err := regexp.Compile(translate(bytewise(text)))
 		if err != nil || hasImpossibleName(text) {
-			return nil, fmt.Errorf("%q is not a pattern such as *.o, cache/ or /alice/tmp", text)
+			return nil, fmt.Errorf("%s is not a pattern such as *.o, cache/ or /alice/tmp", terminal.Quote(text))
 		}
 		all = append(all, &exclusion{text: text, re: re})
 	}
@@ -57,7 +58,7 @@ func RefuseWholePaths(patterns []string, source, target string) error {
 		for _, pattern := range patterns {
 			rest, isBelow := strings.CutPrefix(pattern, top+"/")
 			if isBelow && rest != "" {
-				return fmt.Errorf("%q would match nothing, because a pattern's first / stands for %q; write %q", pattern, top, "/"+rest)
+				return fmt.Errorf("%s would match nothing, because a pattern's first / stands for %s; write %s", terminal.Quote(pattern), terminal.Quote(top), terminal.Quote("/"+rest))
 			}
 		}
 	}

@@ -118,7 +118,7 @@ type run struct {
 func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) error {
 	source, err := openSource(o.Source)
 	if err != nil {
-		return fmt.Errorf("opening the directory %q: %w", o.Source, err)
+		return fmt.Errorf("opening the directory %s: %w", terminal.Quote(o.Source), err)
 	}
 	defer source.close()
 	r := &run{
@@ -133,12 +133,12 @@ func Run(ctx context.Context, backend nfs.Backend, o Options, stats *Stats) erro
 	defer r.abort(nil)
 	if o.Delete {
 		if err := r.refuseEmpty(); err != nil {
-			return fmt.Errorf("reading the directory %q: %w", o.Source, err)
+			return fmt.Errorf("reading the directory %s: %w", terminal.Quote(o.Source), err)
 		}
 	}
 	at, old, err := r.openTarget()
 	if err != nil {
-		return fmt.Errorf("%q in the cluster: %w", o.Target, err)
+		return fmt.Errorf("%s in the cluster: %w", terminal.Quote(o.Target), err)
 	}
 	r.counting.Go(func() {
 		r.Total.add(1, 0)
@@ -180,11 +180,11 @@ func (r *run) finish(at place, err error) {
 	case errors.Is(err, syscall.ENOSPC):
 		r.abort(fmt.Errorf("the file system is full after %s; %s. %s", terminal.Size(r.Changed.Bytes.Load()), resizeAdvice, goOn))
 	case errors.Is(err, syscall.EDQUOT):
-		r.abort(fmt.Errorf("%q exceeds a quota, which must be raised; %s. %s", r.path(at), quotaAdvice, goOn))
+		r.abort(fmt.Errorf("%s exceeds a quota, which must be raised; %s. %s", terminal.Quote(r.path(at)), quotaAdvice, goOn))
 	default:
 		r.Problems.Add(1)
 		at.dir.markStale()
-		r.Tell(fmt.Sprintf("%q: %v", r.path(at), err))
+		r.Tell(fmt.Sprintf("%s: %s", terminal.Quote(r.path(at)), terminal.ErrorText(err)))
 	}
 }
 
@@ -193,7 +193,7 @@ func (r *run) tellLosses(at place, kinds ...string) {
 	for _, kind := range kinds {
 		_, told := r.lost.LoadOrStore(kind, true)
 		if !told {
-			r.Tell(fmt.Sprintf("not kept, first at %q: %s", r.path(at), kind))
+			r.Tell(fmt.Sprintf("not kept, first at %s: %s", terminal.Quote(r.path(at)), kind))
 		}
 	}
 }

@@ -213,7 +213,7 @@ func TestCheckFindsOtherBytesAlsoWhereTheSourceHasAHole(t *testing.T) {
 	m := newMove(t, fsstate.Config{}, "echo a >f; truncate -s 1G s; echo >>s; truncate -s 2G s; touch -d @1 f s")
 	m.must(Copy)
 	m.sh("echo b >f; : >s; truncate -s 2G s; touch -d @1 f s")
-	m.fails(Check, `/f": the contents differ`, `/s": the contents differ`)
+	m.fails(Check, "/f: the contents differ", "/s: the contents differ")
 }
 
 func TestCheckReadsNoLargeHoleAndFindsWhatTheCopyHasThere(t *testing.T) {
@@ -232,7 +232,7 @@ func TestCheckReadsNoLargeHoleAndFindsWhatTheCopyHasThere(t *testing.T) {
 	m.sh("echo >t; truncate -s 512K t; echo >>t; truncate -s 4M t; touch -d @2 t")
 	m.must(Copy)
 	m.sh("echo >t; truncate -s 4M t; touch -d @2 t")
-	m.fails(Check, `/t": the contents differ`)
+	m.fails(Check, "/t: the contents differ")
 }
 
 // The search for a hole passes all data before it. One for each chunk would take quadratic time.
@@ -267,7 +267,7 @@ func TestProblemsAreNamedAndTheRestGoesOn(t *testing.T) {
 		return nil
 	}
 	m.fails(DryRun, "snapshots")
-	m.fails(Copy, `/link": the cluster has another type`, `/x\x1b\n"`, "snapshots", `/busy": it changed`, "4 files and directories")
+	m.fails(Copy, "/link: the cluster has another type", `/x\x1b\x0a'`, "snapshots", "/busy: it changed", "4 files and directories")
 	if m.attr("real/f") != nil || m.attr("busy") != nil || m.attr("new/fine") == nil {
 		t.Errorf("through a link: %v, torn: %v, fine: %v", m.attr("real/f"), m.attr("busy"), m.attr("new/fine"))
 	}
@@ -386,7 +386,7 @@ func TestUnreadableFilesAreNamedAndKeepTheirCopies(t *testing.T) {
 	m.sh("echo more | tee old new fine; mkdir d; chmod 0 old new d")
 	defer m.withoutRoot()()
 	for _, mode := range []Mode{DryRun, Copy} {
-		m.fails(mode, `/old": permission denied`, `/new": permission denied`, `/d": permission denied`, "3 files and directories")
+		m.fails(mode, "/old: permission denied", "/new: permission denied", "/d: permission denied", "3 files and directories")
 	}
 	if m.attr("old").Size != 1 || m.attr("new") != nil || m.attr("fine") == nil {
 		t.Errorf("old: %v, new: %v, fine: %v", m.attr("old"), m.attr("new"), m.attr("fine"))
@@ -403,7 +403,7 @@ func TestVanishingFilesAreNamed(t *testing.T) {
 		}
 		return nil
 	}
-	m.fails(Copy, `": no such file`, "cannot be copied")
+	m.fails(Copy, ": no such file", "cannot be copied")
 	m.must(Copy, Check)
 }
 
@@ -421,7 +421,7 @@ func TestAQuotaEndsTheRunWithAdvice(t *testing.T) {
 	m := newMove(t, fsstate.Config{}, "echo >f")
 	unlimited := m.files
 	m.files = overQuota{unlimited}
-	m.fails(Copy, `/f" exceeds a quota`, "bfsd quota show")
+	m.fails(Copy, "/f exceeds a quota", "bfsd quota show")
 	if a := m.attr("f"); a != nil {
 		t.Errorf("half a file is left: %+v", a)
 	}

@@ -28,7 +28,7 @@ func TestNamesThatAreListedWithInodeZeroAreCopiedAndChecked(t *testing.T) {
 	m.must(Copy, Check)
 	m.has("d d/1 d/2 e e/1 e/2")
 	m.sh("touch d/3 d/4")
-	m.fails(Check, `d/3": missing`, `d/4": missing`)
+	m.fails(Check, "d/3: missing", "d/4: missing")
 }
 
 func TestInterruptedCallsAreRepeated(t *testing.T) {
@@ -62,7 +62,7 @@ func TestDataInFalseHolesAreCopiedAndChecked(t *testing.T) {
 	m.must(Copy, Check)
 	m.equalsLocal()
 	m.sh("echo words >empty; touch -d 2020-01-01 empty")
-	m.fails(Check, `empty": the contents differ`)
+	m.fails(Check, "empty: the contents differ")
 }
 
 const (
@@ -82,7 +82,7 @@ func TestDeleteRemovesOldSpellingsOfASourceThatIgnoresCase(t *testing.T) {
 	m := respelled(t)
 	m.must(Copy)
 	m.deletes = true
-	m.fails(Check, `"/to/Offer.txt": only in the cluster`, `"/to/Projects/removed": only in the cluster`, `"/to/a:b": only in the cluster`)
+	m.fails(Check, "/to/Offer.txt: only in the cluster", "/to/Projects/removed: only in the cluster", "/to/a:b: only in the cluster")
 	m.must(Copy, Check)
 	m.equalsLocal()
 }

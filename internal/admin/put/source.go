@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/nfs/ace"
 	"bfsd/nfs/xdr"
 )
@@ -87,7 +88,7 @@ func (s *source) takeXattrs(names []string, get func(name string) ([]byte, error
 		namespace, short, _ := strings.Cut(name, ".")
 		if namespace != "user" && name != posixAccess && name != posixDefault && name != nfs4List {
 			if !strings.HasPrefix(name, "system.nfs4_") { // other views of the list
-				s.lost = append(s.lost, "extended attributes in the namespace "+strconv.Quote(namespace))
+				s.lost = append(s.lost, "extended attributes in the namespace "+terminal.Quote(namespace))
 			}
 			continue
 		}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"bfsd/internal/base/terminal"
 )
 
 // unmatched returns the patterns that no name has matched so far. The manual advises to exclude
@@ -30,7 +32,7 @@ func (r *run) warnOfUnmatched() {
 		return // not all names were seen
 	}
 	for _, text := range r.Exclude.unmatched() {
-		r.Tell(fmt.Sprintf("WARNING: --exclude %q matches nothing: %s", text, r.whyUnmatched(text)))
+		r.Tell(fmt.Sprintf("WARNING: --exclude %s matches nothing: %s", terminal.Quote(text), r.whyUnmatched(text)))
 	}
 }
 
@@ -38,10 +40,10 @@ func (r *run) whyUnmatched(pattern string) string {
 	source, _ := filepath.Abs(r.Source) // without a working directory, only the advice is poorer
 	for _, top := range []string{r.Target, source} {
 		if rest, ok := cutEndOf(top, pattern); ok {
-			return fmt.Sprintf("patterns apply to the paths below %q, without that directory's own name; write %q", top, "/"+rest)
+			return fmt.Sprintf("patterns apply to the paths below %s, without that directory's own name; write %s", terminal.Quote(top), terminal.Quote("/"+rest))
 		}
 	}
-	why := fmt.Sprintf("no path below %q is like it, outside what is excluded already", r.Source)
+	why := fmt.Sprintf("no path below %s is like it, outside what is excluded already", terminal.Quote(r.Source))
 	if strings.HasPrefix(pattern, "/") {
 		why += "; its first / stands for that directory"
 	}

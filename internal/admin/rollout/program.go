@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 )
 
 // program is a build of bfsd.
@@ -52,7 +53,7 @@ func loadProgram(ctx context.Context, path string) (*program, error) {
 		return nil, err
 	}
 	if info.Path != "bfsd/cmd/bfsd" {
-		return nil, fmt.Errorf("it is %q, and not bfsd", info.Path)
+		return nil, fmt.Errorf("it is %s, and not bfsd", terminal.Quote(info.Path))
 	}
 	built := map[string]string{}
 	for _, s := range info.Settings {

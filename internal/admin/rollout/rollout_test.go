@@ -62,7 +62,7 @@ func TestAHostsAnswerIsBoundedText(t *testing.T) {
 		t.Errorf("an endless answer: %v", err)
 	}
 	err := answer("a", `printf '\033[2J\rx\nreplica-0: works'; exit 1`)
-	if err == nil || !strings.HasSuffix(err.Error(), "\n    | ?[2J?x\n    | replica-0: works") {
+	if err == nil || !strings.HasSuffix(err.Error(), "\n    | \\x1b[2J\\x0dx\n    | replica-0: works") {
 		t.Errorf("control characters: %q", err)
 	}
 	for _, host := range []string{"-oProxyCommand=x", "a b", "a;b", "../a", ""} {

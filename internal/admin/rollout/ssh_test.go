@@ -41,7 +41,7 @@ func TestAMessageOfSSHIsShownWhileItWaits(t *testing.T) {
 	localSSH(t, fmt.Sprintf(`printf '\033Touch your token\n' >&2; until [ -s '%s' ]; do :; done`, shown.Name()))
 	_, err = ssh(t.Context(), "a", time.Minute, strings.NewReader("echo of the step >&2"), "sh")
 	kit.Must(t, err)
-	if got := kit.Read(t, shown.Name()); got != "    | ?Touch your token\n" {
+	if got := kit.Read(t, shown.Name()); got != "    | \\x1bTouch your token\n" {
 		t.Errorf("the user sees %q", got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/replica/auth"
 	"bfsd/replica/config"
@@ -41,7 +42,7 @@ func (c *Cluster) findOwn() (own []clusterdir.Home) {
 			err = keys.Erase(chain.Epoch(), standing)
 		}
 		if err != nil {
-			fmt.Fprintf(c.Stderr, "bfsd up: no replica runs in %s: %v\n", home.Dir, err)
+			fmt.Fprintf(c.Stderr, "bfsd up: no replica runs in %s: %v\n", terminal.Quote(home.Dir), err)
 		}
 	}
 	return own
@@ -66,7 +67,7 @@ func (c *Cluster) checkOwn(cluster *config.Cluster) error {
 		return nil
 	}
 	return fmt.Errorf("%d of %d replicas cannot run in %s, so none was started; start them where they ran before, or choose another --dir for a new cluster. The first: %w",
-		len(faults), cluster.N(), c.Dir, faults[0])
+		len(faults), cluster.N(), terminal.Quote(c.Dir), faults[0])
 }
 
 // Here returns how many of the replicas Start runs.
@@ -96,10 +97,10 @@ func (c *Cluster) startNewcomers(started map[auth.PublicKey]bool) {
 			err = c.startReplica(home)
 		}
 		if err != nil {
-			fmt.Fprintf(c.Stderr, "bfsd up: the newcomer in %s does not run: %v\n", home.Dir, err)
+			fmt.Fprintf(c.Stderr, "bfsd up: the newcomer in %s does not run: %v\n", terminal.Quote(home.Dir), err)
 			continue
 		}
-		fmt.Fprintf(c.Stderr, "bfsd up: a new replica %d runs in %s\n", home.ID, home.Dir)
+		fmt.Fprintf(c.Stderr, "bfsd up: a new replica %d runs in %s\n", home.ID, terminal.Quote(home.Dir))
 	}
 }
 

@@ -111,7 +111,7 @@ func waitReady(ctx context.Context, stderr io.Writer, addr string, running []*cl
 				continue
 			}
 			if ended++; ended > cluster.F() || !c.isReplica() {
-				return fmt.Errorf("starting the cluster: %s ended (%s); the end of its log %s:\n%s", c.Name, c.How(), c.logPath, c.LastWords(wordsShown))
+				return fmt.Errorf("starting the cluster: %s ended (%s); the end of its log %s:\n%s", c.Name, c.How(), terminal.Quote(c.logPath), c.LastWords(wordsShown))
 			}
 		}
 		select {

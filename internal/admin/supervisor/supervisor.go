@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/exit"
+	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/listen"
 	"bfsd/internal/server"
@@ -139,7 +140,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	}
 	c.inherited, err = c.lockForChildren()
 	if err != nil {
-		return fmt.Errorf("locking %s in %s: %w", childrenLock, c.Dir, err)
+		return fmt.Errorf("locking %s in %s: %w", childrenLock, terminal.Quote(c.Dir), err)
 	}
 	for _, home := range c.own {
 		if err := c.startReplica(home); err != nil {
@@ -207,11 +208,11 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			}
 			reported[ch] = true
 			if !slices.ContainsFunc(c.running, func(other *clusterProcess) bool { return !reported[other] }) {
-				return fmt.Errorf("%s ended (%s), as all others have; their logs are beside their data in %s", ch.Name, ch.How(), c.Dir)
+				return fmt.Errorf("%s ended (%s), as all others have; their logs are beside their data in %s", ch.Name, ch.How(), terminal.Quote(c.Dir))
 			}
 			fmt.Fprintf(c.Stderr, "bfsd up: %s ended (%s); the others go on. Restart it with: %s\n", ch.Name, ch.How(), ch.commandLine())
 			if words := ch.LastWords(wordsShown); words != "" {
-				fmt.Fprintf(c.Stderr, "The end of its log %s:\n%s\n", ch.logPath, words)
+				fmt.Fprintf(c.Stderr, "The end of its log %s:\n%s\n", terminal.Quote(ch.logPath), words)
 			}
 		}
 	}

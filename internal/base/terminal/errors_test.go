@@ -34,7 +34,7 @@ func TestErrorsOfGoBecomeUsersWords(t *testing.T) {
 		{errors.Join(fmt.Errorf("a: %w", io.ErrUnexpectedEOF), io.EOF), "a: the data end too early\nthe data end too early", "a: the connection was closed\nthe connection was closed"},
 		{notANumber, `"x" is not a valid number`, ""},
 		{tooLarge, `"256" is out of range`, ""},
-		{&os.PathError{Op: "open", Path: "EOF", Err: syscall.ENOENT}, "open EOF: no such file or directory", ""},
+		{&os.PathError{Op: "open", Path: "EOF", Err: syscall.ENOENT}, "open 'EOF': no such file or directory", "open EOF: no such file or directory"},
 	} {
 		if c.reason == "" {
 			c.reason = c.text

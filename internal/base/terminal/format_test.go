@@ -32,7 +32,7 @@ func TestACellCannotForgeColumnsOrRows(t *testing.T) {
 	if err := table.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	if want := "NAME     IN USE\na?b?c??  7\n"; out.String() != want {
+	if want := "NAME                 IN USE\n" + `a\x09b\x0ac\x1b\x0c  7` + "\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }

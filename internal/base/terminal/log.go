@@ -20,7 +20,7 @@ func Warnings(w io.Writer) *slog.Logger {
 		defer mu.Unlock()
 		if !said[text] {
 			said[text] = true
-			fmt.Fprintf(w, "bfsd: %s\n", Visible(strings.ReplaceAll(text, "\n", "; ")))
+			fmt.Fprintf(w, "bfsd: %s\n", Printable(strings.ReplaceAll(text, "\n", "; ")))
 		}
 	}})
 }
@@ -47,7 +47,7 @@ func (h warnings) Handle(_ context.Context, r slog.Record) error {
 	var details []string
 	for _, a := range slices.AppendSeq(slices.Clone(h.attrs), r.Attrs) {
 		values[a.Key] = a.Value.Resolve().String()
-		details = append(details, a.Key+": "+values[a.Key])
+		details = append(details, a.Key+": "+detail(a))
 	}
 	switch {
 	case values["peer"] != "" && values["addr"] != "" && values["err"] != "":
@@ -56,9 +56,21 @@ func (h warnings) Handle(_ context.Context, r slog.Record) error {
 	case values["slot"] != "" && values["waited"] != "":
 		h.say("still waiting for enough replicas to answer; bfsd status shows which are up")
 	case len(details) > 0:
-		h.say(fmt.Sprintf("%s (%s)", r.Message, Reword(strings.Join(details, ", "))))
+		h.say(fmt.Sprintf("%s (%s)", r.Message, strings.Join(details, ", ")))
 	default:
 		h.say(r.Message)
 	}
 	return nil
+}
+
+// detail returns an attribute's value for a sentence.
+func detail(a slog.Attr) string {
+	value := a.Value.Resolve()
+	if err, ok := value.Any().(error); ok {
+		return ErrorText(err)
+	}
+	if slices.Contains([]string{"dir", "file", "path"}, a.Key) {
+		return Quote(value.String())
+	}
+	return Message(value.String())
 }

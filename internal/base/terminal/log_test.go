@@ -11,7 +11,7 @@ func TestAWarningIsOneHarmlessLine(t *testing.T) {
 	log.Info("opened")
 	log.Warn("others can read it", "mode", 644)
 	log.Warn("others can read it", "mode", 644)
-	if want := "bfsd: others can read it (file: a?[2J; b, mode: 644)\n"; out.String() != want {
+	if want := `bfsd: others can read it (file: $'a\x1b[2J\x0ab', mode: 644)` + "\n"; out.String() != want {
 		t.Errorf("got %q, want %q", &out, want)
 	}
 }

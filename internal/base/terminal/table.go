@@ -22,13 +22,10 @@ func NewTable(out io.Writer, headings ...string) Table {
 func (t Table) Row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, cell := range cells {
-		texts[i] = separators.Replace(Visible(fmt.Sprint(cell)))
+		texts[i] = Printable(fmt.Sprint(cell))
 	}
 	fmt.Fprintln(t.w, strings.Join(texts, "\t"))
 }
-
-// separators replaces what tabwriter would obey and Visible keeps.
-var separators = strings.NewReplacer("\t", "?", "\n", "?")
 
 // Flush prints the table.
 func (t Table) Flush() error { return t.w.Flush() }

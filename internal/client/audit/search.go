@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 )
 
 // batch is how many records share their rounds of listings.
@@ -36,7 +37,7 @@ type Entry struct {
 type UnknownPathError struct{ Name string }
 
 func (e *UnknownPathError) Error() string {
-	return fmt.Sprintf("the cluster has no %q on that path, neither now nor in the audit log", e.Name)
+	return fmt.Sprintf("the cluster has no %s on that path, neither now nor in the audit log", terminal.Quote(e.Name))
 }
 
 func newReader(with Ask, after uint64) *reader {

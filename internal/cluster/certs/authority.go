@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/auth"
 )
 
@@ -189,7 +190,7 @@ func CheckHosts(hosts []string) error {
 	for _, h := range hosts {
 		isName := hostName.MatchString(h) && strings.Trim(h, "0123456789.") != "" // not a mistyped address
 		if ip := net.ParseIP(h); ip.IsUnspecified() || (ip == nil && !isName) {
-			return fmt.Errorf("%q is no name or address that a client can mount: write it without a port, such as files.example or 10.0.0.5", h)
+			return fmt.Errorf("%s is no name or address that a client can mount: write it without a port, such as files.example or 10.0.0.5", terminal.Quote(h))
 		}
 	}
 	return nil

@@ -83,9 +83,9 @@ func CheckTime(chain []*x509.Certificate, now time.Time) error {
 	for _, c := range chain {
 		switch {
 		case now.After(c.NotAfter):
-			return fmt.Errorf("the certificate of %q has expired at %s", nameOf(c), c.NotAfter.Format(time.RFC3339))
+			return fmt.Errorf("the certificate of %s has expired at %s", terminal.Quote(nameOf(c)), c.NotAfter.Format(time.RFC3339))
 		case now.Before(c.NotBefore):
-			return fmt.Errorf("the certificate of %q is not valid before %s", nameOf(c), c.NotBefore.Format(time.RFC3339))
+			return fmt.Errorf("the certificate of %s is not valid before %s", terminal.Quote(nameOf(c)), c.NotBefore.Format(time.RFC3339))
 		}
 	}
 	return nil
@@ -97,7 +97,7 @@ func CheckMachine(chain []*x509.Certificate, now time.Time) error {
 	forAll := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) == 0 || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 	forClients := slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) || slices.ContainsFunc(leaf.UnknownExtKeyUsage, rpcClient.Equal)
 	if leaf.IsCA || (!forAll && !forClients) {
-		return fmt.Errorf("the certificate of %q is a CA's or a server's: give the machine's own", nameOf(leaf))
+		return fmt.Errorf("the certificate of %s is a CA's or a server's: give the machine's own", terminal.Quote(nameOf(leaf)))
 	}
 	return CheckTime(chain, now)
 }

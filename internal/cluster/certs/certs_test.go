@@ -108,7 +108,7 @@ func TestOnlyAValidCertificateOfTheAuthorityCounts(t *testing.T) {
 		{desk, "holder desk"},
 		{purpose(nil, rpcClient), "holder desk"},
 		{purpose([]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}), "incompatible key usage"},
-		{authority.Renew(t, desk, -time.Hour), `"desk" has expired`},
+		{authority.Renew(t, desk, -time.Hour), "desk has expired"},
 		{testcert.Authority(t).Renew(t, desk, time.Hour), "unknown authority"},
 	} {
 		if got := holder(tc.cert); !strings.Contains(got, tc.want) {

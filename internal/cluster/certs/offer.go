@@ -19,6 +19,7 @@ import (
 
 	"bfsd/fsstate/fsop"
 	"bfsd/internal/base/atomicfile"
+	"bfsd/internal/base/terminal"
 	"bfsd/nfs/rpc"
 )
 
@@ -205,7 +206,7 @@ func (o *Offer) holder(state tls.ConnectionState) (rpc.Holder, error) {
 	}
 	chains, err := leaf.Verify(options)
 	if err != nil {
-		return rpc.Holder{}, fmt.Errorf("verifying the certificate of %q by %s: %w", nameOf(leaf), filepath.Join(o.dir, AuthorityFile), err)
+		return rpc.Holder{}, fmt.Errorf("verifying the certificate of %s by %s: %w", terminal.Quote(nameOf(leaf)), filepath.Join(o.dir, AuthorityFile), err)
 	}
 	h := rpc.Holder{Addr: fsop.KeyAddress(leaf.RawSubjectPublicKeyInfo), Name: nameOf(leaf), Expires: Expiry(chains[0])}
 	o.logIfRefused(h)

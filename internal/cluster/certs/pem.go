@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"bfsd/internal/base/terminal"
 )
 
 // A file is read whole or refused. Package pem skips what it cannot read, and with a part of its
@@ -59,7 +61,7 @@ func parse(data []byte) (all []*x509.Certificate, err error) {
 			}
 			all = append(all, c)
 		case strings.HasSuffix(block.Type, "CERTIFICATE"), block.Type == "PKCS7", block.Type == "CMS":
-			return nil, fmt.Errorf("its PEM block %d is a %.40q: convert it to a plain CERTIFICATE", i+1, block.Type)
+			return nil, fmt.Errorf("its PEM block %d is a %s: convert it to a plain CERTIFICATE", i+1, terminal.Quote(fmt.Sprintf("%.40s", block.Type)))
 		}
 	}
 	if len(all) == 0 {

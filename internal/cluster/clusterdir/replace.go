@@ -85,7 +85,7 @@ func move(replica *config.Replica, hosts []string) error {
 		}
 		_, port, err := net.SplitHostPort(*addr)
 		if err != nil {
-			return fmt.Errorf("the address %q of replica %d: %w", *addr, replica.ID, err)
+			return fmt.Errorf("the address %s of replica %d: %w", terminal.Quote(*addr), replica.ID, err)
 		}
 		*addr = net.JoinHostPort(bareHost(hosts[0]), port)
 	}

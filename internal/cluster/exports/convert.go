@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
 
@@ -58,7 +59,7 @@ type conversion struct {
 }
 
 func (c *conversion) note(e *etcEntry, format string, args ...any) {
-	c.notes = append(c.notes, fmt.Sprintf("line %d, %q: %s", e.line, cmp.Or(e.client, "*"), fmt.Sprintf(format, args...)))
+	c.notes = append(c.notes, fmt.Sprintf("line %d, %s: %s", e.line, terminal.Quote(cmp.Or(e.client, "*")), fmt.Sprintf(format, args...)))
 }
 
 // noteOuterClients names the clients that lose a nested export. Linux admits them if both
@@ -71,7 +72,7 @@ func (c *conversion) noteOuterClients(inner, all []etcEntry) {
 		}
 		keepsRights := func(e etcEntry) bool { return e.client == outer.client && givesNoMore(outer.rights(), e.rights()) }
 		if !slices.ContainsFunc(inner, keepsRights) {
-			c.note(&outer, "its rights end at %q of line %d; if it used that directory through %q, add an entry there", dir, inner[0].line, outer.path)
+			c.note(&outer, "its rights end at %s of line %d; if it used that directory through %s, add an entry there", terminal.Quote(dir), inner[0].line, terminal.Quote(outer.path))
 		}
 	}
 }
@@ -92,7 +93,7 @@ func (c *conversion) directory(entries []etcEntry) (out []fsop.Export) {
 		x := e.rights()
 		networks, err := c.networks(e)
 		if x == nil {
-			err = fmt.Errorf("%q has no equivalent", cmp.Or(e.needs, "sec= without sys"))
+			err = fmt.Errorf("%s has no equivalent", terminal.Quote(cmp.Or(e.needs, "sec= without sys")))
 		}
 		if err == nil {
 			err = c.limit(e, x, networks, omitted)
@@ -103,7 +104,7 @@ func (c *conversion) directory(entries []etcEntry) (out []fsop.Export) {
 			continue
 		}
 		if e.isRoot && e.path != "/" {
-			c.note(e, "fsid=0 has no equivalent; clients mount %q, not /", e.path)
+			c.note(e, "fsid=0 has no equivalent; clients mount %s, not /", terminal.Quote(e.path))
 		}
 		for _, n := range networks {
 			x.Machines = append(x.Machines, n.String())
@@ -132,9 +133,9 @@ func (c *conversion) limit(e *etcEntry, x *fsop.Export, networks []netip.Prefix,
 			}
 		}
 		if !givesNoMore(x, most) {
-			return fmt.Errorf("it could give more to %q of line %d", o.client, o.line)
+			return fmt.Errorf("it could give more to %s of line %d", terminal.Quote(o.client), o.line)
 		}
-		c.note(e, "limited to the rights of %q of line %d, which it may include", o.client, o.line)
+		c.note(e, "limited to the rights of %s of line %d, which it may include", terminal.Quote(o.client), o.line)
 	}
 	return nil
 }

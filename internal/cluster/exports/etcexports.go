@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"bfsd/fsstate/fsop"
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 )
 
@@ -81,7 +82,7 @@ func (o *etcOptions) parse(list string) (err error) {
 		case name == "xprtsec", name == "refer":
 			o.needs = option
 		default:
-			err = fmt.Errorf("unknown option %q", fsop.Clipped(option))
+			err = fmt.Errorf("unknown option %s", terminal.Quote(fsop.Clipped(option)))
 		}
 		if err != nil {
 			return err
@@ -93,7 +94,7 @@ func (o *etcOptions) parse(list string) (err error) {
 func anonymousID(text string) (uint32, error) {
 	id, err := strconv.ParseInt(text, 10, 33) // -2 is a traditional one
 	if err != nil || uint32(id) == fsop.NoID {
-		return 0, fmt.Errorf("%q is not the number of a user or group", fsop.Clipped(text))
+		return 0, fmt.Errorf("%s is not the number of a user or group", terminal.Quote(fsop.Clipped(text)))
 	}
 	return uint32(id), nil
 }
@@ -133,7 +134,7 @@ func parseEtc(text string) (entries []etcEntry, err error) {
 			err = errors.New("a stray quote or backslash")
 		case defaults.path == "":
 			if !path.IsAbs(word) || !utf8.ValidString(word) {
-				err = fmt.Errorf("%q is not an absolute path in UTF-8", fsop.Clipped(word))
+				err = fmt.Errorf("%s is not an absolute path in UTF-8", terminal.Quote(fsop.Clipped(word)))
 			}
 			defaults.path, lacksClient = path.Clean(word), true
 			defaults.anonUID, defaults.anonGID = config.Nobody, config.Nobody
@@ -141,7 +142,7 @@ func parseEtc(text string) (entries []etcEntry, err error) {
 			lacksClient = true
 			err = defaults.parse(word[1:])
 		case !etcClient.MatchString(word):
-			err = fmt.Errorf("%q is not a client with options, such as 10.0.0.0/8(rw,sync)", fsop.Clipped(word))
+			err = fmt.Errorf("%s is not a client with options, such as 10.0.0.0/8(rw,sync)", terminal.Quote(fsop.Clipped(word)))
 		default:
 			e, parts := defaults, etcClient.FindStringSubmatch(word)
 			e.client, lacksClient = parts[1], false

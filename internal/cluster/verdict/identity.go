@@ -3,6 +3,7 @@ package verdict
 import (
 	"fmt"
 
+	"bfsd/internal/base/terminal"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -15,7 +16,7 @@ func CheckIdentity(s *observe.Status, cluster *config.Cluster, id int) error {
 	case s.Cluster == "":
 		return nil
 	case s.Cluster != cluster.ID.String():
-		return fmt.Errorf("another cluster answers there, with the id %.32q", s.Cluster)
+		return fmt.Errorf("another cluster answers there, with the id %s", terminal.Quote(fmt.Sprintf("%.32s", s.Cluster)))
 	case int64(s.ID) != int64(id) && s.OutsideOf(cluster.Epoch.Number) == "":
 		return fmt.Errorf("replica %d answers there", s.ID)
 	}

@@ -44,7 +44,7 @@ func serveJSON[T any](cfg Config, get func(context.Context) (T, error), filter f
 			v = filter(nameFilter{cfg.Cluster}, v)
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if err := json.NewEncoder(w).Encode(v); err != nil {
+		if err := terminal.PrintJSON(w, v, ""); err != nil {
 			cfg.Log.Debug("status not sent", "path", r.URL.Path, "to", r.RemoteAddr, "err", err)
 		}
 	})

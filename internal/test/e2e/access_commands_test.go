@@ -65,7 +65,7 @@ var accessCommands = []accessCommand{
 		},
 	},
 	{
-		name: "tls enable", do: typed("tls enable hub nas.example"), says: []string{"nas.example, files.example", `still trusts the CA "an authority"`},
+		name: "tls enable", do: typed("tls enable hub nas.example"), says: []string{"nas.example, files.example", `still trusts the CA 'an authority'`},
 		changes: accessFacts{"hosts": "files.example nas.example"},
 		undo: func(c *administered) string {
 			defer c.trustOwnAuthority()

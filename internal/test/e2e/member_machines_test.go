@@ -75,7 +75,7 @@ func TestAChangeOfReplicasStopsBeforeItHarmsUsers(t *testing.T) {
 		file.Durability, file.Clients[1].Key = config.OS, auth.GenerateKey().Public()
 		file.Limits.MaxInodes++
 	})
-	c.refused(move, `the cluster runs with "disk"`)
+	c.refused(move, "the cluster runs with disk")
 	c.edit(func(file *config.Cluster) { file.Durability = config.Disk })
 	older := c.carry()
 	n := toStart.FindStringSubmatch(c.types(move+" --prepare", "differed from the cluster in max_inodes, client 101"))

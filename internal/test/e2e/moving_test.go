@@ -114,7 +114,7 @@ func moveIn(t *testing.T, page movingPage) mover {
 	m.sh(`bfsd snapshot create hourly; cd /mnt/disk; rm -r shared absolute sparse door build; mkdir sparse door; mv large moved
 sed -i s/a/b/ .bashrc; echo more | tee -a build lists/f f carol/late`)
 	disk = m.sh(digest)
-	says(t, m.sh(strings.TrimSpace(page.first)+" --delete --dry-run 2>/dev/null"), `would delete "/mnt/disk/shared/f"`, "needed at most")
+	says(t, m.sh(strings.TrimSpace(page.first)+" --delete --dry-run 2>/dev/null"), "would delete /mnt/disk/shared/f", "needed at most")
 	says(t, step(page.last), "deleted 9 files", "files and directories equal")
 	step(page.remove)
 

@@ -141,9 +141,9 @@ func TestCommandsDeleteNoSnapshotUnasked(t *testing.T) {
 	says(t, u.bfsd("snapshot list --json"), `"name": "b"`)
 	says(t, u.bfsd("snapshot delete --all --dry-run"), "would delete 2 snapshots: a b", "would free about 0 bytes")
 	says(t, u.exits(2, "snapshot restore a home"), "relative path", "/home")
-	says(t, u.exits(1, "snapshot restore a /mnt/home"), `has no "/mnt"`)
+	says(t, u.exits(1, "snapshot restore a /mnt/home"), "has no /mnt")
 	says(t, u.exits(2, "snapshot diff b a"), "older")
-	says(t, u.exits(1, "snapshot keep c"), `no snapshot "c"`)
+	says(t, u.exits(1, "snapshot keep c"), "no snapshot c")
 	says(t, u.bfsd("snapshot restore --cancel"), "no restore was running")
 	says(t, u.bfsd("snapshot delete --all"), "deleted 2 snapshots: a b")
 }

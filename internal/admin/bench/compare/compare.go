@@ -68,9 +68,9 @@ func Print(w io.Writer, kind workload.Kind, columns []Column) error {
 // shortenNames gives a number to each column whose name may not fit a cell, and prints a legend.
 func shortenNames(text *strings.Builder, columns []Column) (short []Column) {
 	for i, c := range columns {
-		if len(c.Name) > cellWidth || terminal.Printable(c.Name) != c.Name {
+		if len(c.Name) > cellWidth || strings.HasPrefix(terminal.QuoteASCII(c.Name), "$") {
 			number := fmt.Sprintf("[%d]", i+1)
-			text.WriteString(Wrap(number + " is " + strconv.Quote(c.Name)))
+			text.WriteString(Wrap(number + " is " + terminal.Quote(c.Name)))
 			c.Name = number
 		}
 		short = append(short, c)

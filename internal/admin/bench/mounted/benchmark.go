@@ -66,7 +66,7 @@ func Measure(ctx context.Context, dirs []*Directory, w workload.Spec, runs int, 
 			}
 			d.Runs = append(d.Runs, run)
 			progress.StepsDone(1)
-			progress.RunDone(fmt.Sprintf("%s in %q: %.3f s, verified", round, d.Name, run.Total))
+			progress.RunDone(fmt.Sprintf("%s in %s: %.3f s, verified", round, terminal.Quote(d.Name), run.Total))
 		}
 	}
 	for _, d := range dirs {

@@ -63,7 +63,7 @@ func (s *Scratch) Verify(ctx context.Context, w workload.Spec) (workload.Verific
 			return err
 		}
 		if !entry.IsDir() && !entry.Type().IsRegular() {
-			return fmt.Errorf("%s is neither a file nor a directory", path)
+			return fmt.Errorf("%s is neither a file nor a directory", terminal.Quote(path))
 		}
 		return s.fs.Forget(path)
 	})

@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"bfsd/internal/base/terminal"
 )
 
 // Phase names a part of a workload that is timed by itself. No two workloads share a name.
@@ -150,8 +152,8 @@ var Kinds = []Kind{
 func KindOf(name string) (Kind, error) {
 	i := slices.IndexFunc(Kinds, func(k Kind) bool { return k.name == name })
 	if i < 0 {
-		return Kind{}, fmt.Errorf("no workload is called %q; there are %s, %s, %s, %s, %s, %s, %s and %s",
-			name, Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, SQLite, Writers)
+		return Kind{}, fmt.Errorf("no workload is called %s; there are %s, %s, %s, %s, %s, %s, %s and %s",
+			terminal.Quote(name), Andrew, Postmark, Sequential, LargeCopy, Cold, Everyday, SQLite, Writers)
 	}
 	return Kinds[i], nil
 }
@@ -173,7 +175,7 @@ func (k Kind) Choose(names []string) ([]Phase, error) {
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(p Phase) bool { return strings.EqualFold(strings.TrimSpace(name), p) })
 		if i < 0 {
-			return nil, fmt.Errorf("no phase of the workload %s is called %q; there are %v", k.name, name, all)
+			return nil, fmt.Errorf("no phase of the workload %s is called %s; there are %v", k.name, terminal.Quote(name), all)
 		}
 		chosen[all[i]] = true
 	}
