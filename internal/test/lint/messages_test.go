@@ -51,6 +51,18 @@ var messageRules = []messageRule{
 		[]string{"internal/admin/backup/clusterfile.go", "internal/admin/backup/manifest.go", "replica/config/cluster.go"},
 		"use the name that bfsd --help shows",
 	},
+	{
+		regexp.MustCompile(`%[-+#.\d\[\]]*q`),
+		[]string{"cmd", "internal/admin", "internal/cluster", "internal/client/audit"},
+		[]string{"internal/admin/mirror/location.go", "internal/admin/put/inode.go"}, // these feed digests
+		"use terminal.Quote, whose words a shell reads back",
+	},
+	{
+		regexp.MustCompile(`^encoding/json$`),
+		[]string{"cmd"},
+		nil,
+		"use terminal.PrintJSON, which escapes what terminals obey",
+	},
 }
 
 func (r messageRule) covers(file string) bool {
@@ -95,7 +107,7 @@ func checkMessage(file, text string) (broken []string) {
 func TestTheRulesForMessagesFindWhatTheyShould(t *testing.T) {
 	for text, want := range map[string]int{
 		"text/tabwriter": 1, "copied %d files": 1, "run bfsd export": 1, "bfsd import - reads %d more files": 2,
-		"bfsd gateway add NAME --operator": 1, "add --seal FILE": 1,
+		"bfsd gateway add NAME --operator": 1, "add --seal FILE": 1, "no %q": 1, "no %.60q": 1, "encoding/json": 1,
 		"bfsd export-policy show": 0, "bfsd audit log": 0, "replica %d has %d replicas": 0, "bfsd init --operators": 0,
 	} {
 		if got := checkMessage("cmd/bfsd/x.go", text); len(got) != want {
