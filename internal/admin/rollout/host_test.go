@@ -16,7 +16,7 @@ func TestARebootDoesNotStartAReplicaThatWasSetAside(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sh", "-s", "set_aside", roleReplica, "replica-0", "unit", dir, "old")
 	cmd.Stdin = strings.NewReader("systemctl() { echo \"$*\"; }\nflock() { :; }\n" + script)
 	out, err := cmd.CombinedOutput()
-	if err != nil || !strings.HasSuffix(string(out), "disable --now unit\nset-aside\n") {
+	if err != nil || !strings.HasSuffix(string(out), "disable --now --no-reload unit\nset-aside\n") {
 		t.Errorf("the unit is not disabled before its store goes: %v\n%s", err, out)
 	}
 }
