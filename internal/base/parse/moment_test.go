@@ -94,3 +94,26 @@ func TestEveryPrintedTimeIsAccepted(t *testing.T) {
 		}
 	}
 }
+
+// On a Saturday, "Mon 14:30" must not pass for today.
+func TestAWeekdayNeedsItsDate(t *testing.T) {
+	now := time.Date(2027, 1, 9, 16, 0, 0, 0, time.UTC)
+	for _, text := range []string{"Mon 14:30", "Mon, 14:30 UTC", "Mon yesterday", "Fri 2h", "Fri 2 weeks"} {
+		if first, _, err := Moment(text, now); err == nil {
+			t.Errorf("%q is %v", text, first)
+		}
+	}
+}
+
+func TestRarePrintedTimesAreAccepted(t *testing.T) {
+	guam, err := time.LoadLocation("Pacific/Guam")
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Date(2029, 1, 9, 16, 0, 0, 0, guam)
+	for _, text := range []string{"Tue Feb 29 11:20:00 ChST 2028", "Tue 29 Feb 2028 11:20:00 AM ChST", "Feb 29 11:20:00"} {
+		if first, _, err := Moment(text, now); err != nil || first.Unix() != 1835400000 {
+			t.Errorf("%q is %v: %v", text, first, err)
+		}
+	}
+}

@@ -1,18 +1,20 @@
 package parse
 
 import (
+	"cmp"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 )
 
 const (
 	clockPattern = `(?P<clock>\d?\d:\d\d(?::\d\d(?:[.,]\d+)?)?)`
-	halfAndZone  = `(?P<half> [AP]M)?(?P<zone> [A-Z]+| [+-][\d:]+)?`
+	halfAndZone  = `(?P<half> [AP]M)?(?P<zone> [A-Z][A-Za-z]*| [+-][\d:]+)?`
 )
 
 var (
-	weekday        = regexp.MustCompile(`^(Mon|Tue|Wed|Thu|Fri|Sat|Sun),? `)
+	weekday        = regexp.MustCompile(`^(Mon|Tue|Wed|Thu|Fri|Sat|Sun),? (\d{4}-|(?:\d\d? )?[A-Z][a-z]{2} )`) // only before a date
 	attachedOffset = regexp.MustCompile(clockPattern + `(Z|[+-]\d\d(:?\d\d)?)$`)
 	unixTime       = regexp.MustCompile(`^@\d+(\.\d+)?$`)
 
@@ -37,7 +39,7 @@ func inOurForm(text string, now time.Time) string {
 			return time.Unix(0, 0).Add(since).UTC().Format("2006-01-02 15:04:05.999999999 MST")
 		}
 	}
-	text = weekday.ReplaceAllString(text, "")
+	text = weekday.ReplaceAllString(text, "$2")
 	text = attachedOffset.ReplaceAllString(text, "$1 $2")
 	for _, form := range namedMonths {
 		if m := form.FindStringSubmatch(text); m != nil {
@@ -50,16 +52,15 @@ func inOurForm(text string, now time.Time) string {
 // withNumbers joins the parts of a time that names its month. Without a year, it is the last such day.
 // The result is "" if the parts are no time.
 func withNumbers(part func(name string) string, now time.Time) string {
-	year := part("year")
-	if year == "" {
-		year = now.Format(" 2006")
+	dayIn := func(year string) (time.Time, error) {
+		return time.Parse("Jan 2 2006", part("month")+" "+part("day")+year)
 	}
-	day, err := time.Parse("Jan 2 2006", part("month")+" "+part("day")+year)
+	day, err := dayIn(cmp.Or(part("year"), now.Format(" 2006")))
+	if part("year") == "" && (err != nil || day.Format(time.DateOnly) > now.Format(time.DateOnly)) {
+		day, err = dayIn(" " + strconv.Itoa(now.Year()-1))
+	}
 	if err != nil {
 		return ""
-	}
-	if part("year") == "" && day.Format(time.DateOnly) > now.Format(time.DateOnly) {
-		day = day.AddDate(-1, 0, 0)
 	}
 	clock := part("clock")
 	if half := part("half"); half != "" {
