@@ -74,7 +74,7 @@ func (c logCmd) query() (q audit.Query, until time.Time, err error) {
 	}
 	uids := make([]uint32, len(c.User))
 	for i, user := range c.User {
-		uids[i], err = userNumber(user)
+		uids[i], err = userNumber(user, c.Timeout)
 		if err != nil {
 			return q, until, err
 		}
@@ -140,7 +140,10 @@ func (c logCmd) operate(p *process, o *operator.Operator) error {
 	if c.Follow {
 		return c.follow(p, o)
 	}
-	q, _, _ := c.query()
+	q, _, err := c.query() // it asks about the users again, which may fail now
+	if err != nil {
+		return err
+	}
 	machines, err := o.MachineNames()
 	if err != nil {
 		return err

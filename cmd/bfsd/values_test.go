@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"bfsd/internal/base/exit"
 	"bfsd/internal/test/kit"
@@ -41,15 +42,37 @@ func TestABackupIsNotNamedForWhatItIsNot(t *testing.T) {
 
 // The stand-in for id answers as the real one does for a user from LDAP.
 func TestUsersAreThoseThatIdKnows(t *testing.T) {
-	if uid, err := userNumber("root"); uid != 0 || err != nil {
+	if uid, err := userNumber("root", time.Minute); uid != 0 || err != nil {
 		t.Errorf("root is %d: %v", uid, err)
 	}
 	dir := t.TempDir()
 	kit.Write(t, filepath.Join(dir, "id"), "#!/bin/sh\n[ \"$*\" = '-u -- ann.lee' ] && echo 20417\n", 0o755)
 	t.Setenv("PATH", dir)
 	for user, want := range map[string]uint32{"ann.lee": 20417, "77": 77, "--help": 0, "bob": 0} {
-		if uid, err := userNumber(user); uid != want || (err == nil) != (want != 0) {
+		if uid, err := userNumber(user, time.Minute); uid != want || (err == nil) != (want != 0) {
 			t.Errorf("%s is %d, want %d: %v", user, uid, want, err)
 		}
+	}
+}
+
+func TestASilentDirectoryOfUsersDoesNotOutlastTheTimeout(t *testing.T) {
+	dir := t.TempDir()
+	kit.Write(t, filepath.Join(dir, "id"), "#!/bin/sh\nexec /bin/sleep 20\n", 0o755)
+	t.Setenv("PATH", dir)
+	if uid, err := userNumber("77", 50*time.Millisecond); uid != 77 || err != nil {
+		t.Errorf("77 is %d: %v", uid, err)
+	}
+	if uid, err := userNumber("ann", 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), "timeout") {
+		t.Errorf("ann is %d: %v", uid, err)
+	}
+}
+
+// The directory may fail between the check of the flags and the search.
+func TestLogFailsIfItsUserIsNoLongerKnown(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	c := logCmd{User: []string{"ann"}}
+	c.Timeout = time.Minute
+	if err := c.operate(nil, nil); err == nil || !strings.Contains(err.Error(), "knows no user ann") {
+		t.Errorf("the search ends with %v", err)
 	}
 }
