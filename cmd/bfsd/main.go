@@ -20,6 +20,7 @@ import (
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
 	"bfsd/internal/base/goruntime"
+	_ "bfsd/internal/base/nosources" // the start must not wait for a mount
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
 	"bfsd/internal/cluster/sizing"
