@@ -15,7 +15,7 @@ var nfsMount = regexp.MustCompile(`mount(\.nfs4?| -t nfs4?) +(-o |[^ ]+:/)|^Opti
 
 func isUnsafeMount(line string) bool {
 	isTemplate := strings.Contains(line, "{{ include") || strings.Contains(line, "nfs -o %s")
-	isFreeBSD := strings.Contains(line, "nfsv3") // it has no nodev
+	isFreeBSD := strings.Contains(line, "-o nfsv") // it has no nodev
 	isSafe := strings.Contains(line, "nosuid") && (strings.Contains(line, "nodev") || isFreeBSD)
 	return nfsMount.MatchString(line) && !isSafe && !isTemplate
 }
