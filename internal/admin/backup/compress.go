@@ -53,7 +53,7 @@ var compressions = []compression{
 
 // foreignSuffixes promise a compression or an encryption that bfsd cannot give.
 var foreignSuffixes = []string{
-	".xz", ".txz", ".lzma", ".tlz", ".lz", ".lzo", ".lz4", ".bz2", ".tbz", ".tbz2", ".br", ".z", ".taz", ".gzip", ".zip", ".7z", ".rar",
+	".xz", ".txz", ".lzma", ".tlz", ".lz", ".lzo", ".lz4", ".bz", ".bz2", ".tbz", ".tbz2", ".br", ".z", ".taz", ".gzip", ".zip", ".7z", ".rar",
 	".gpg", ".pgp", ".asc", ".age", ".enc",
 }
 
