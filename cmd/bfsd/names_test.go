@@ -53,7 +53,8 @@ func checkText(t *testing.T, source, text string, show ...func(string) string) {
 		for _, name := range hostileNames {
 			for _, form := range show {
 				shown := form(name)
-				rest = strings.ReplaceAll(rest, strings.TrimRight(shown[strings.Index(shown, nameMark):], `'"`), "")
+				_, after, _ := strings.Cut(shown, nameMark)
+				rest = strings.ReplaceAll(rest, strings.TrimRight(nameMark+after, `'"`), "")
 			}
 		}
 		if harmful || strings.Contains(rest, nameMark) {

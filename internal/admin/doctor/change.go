@@ -111,7 +111,7 @@ func (s Report) changeFaults(cluster *config.Cluster) []Finding {
 	found := []Finding{{Severity: Warning, About: "change", What: strings.Join(lines, "\n"), Advice: advice}}
 	for _, r := range s.Replicas {
 		if r.Up && r.Epoch != nil && r.Epoch.NoOffer != "" {
-			what := fmt.Sprintf("it does not agree to the change, and says: %s", terminal.Quote(fmt.Sprintf("%.300s", r.Epoch.NoOffer)))
+			what := "it does not agree to the change, and says: " + terminal.Quote(fmt.Sprintf("%.300s", r.Epoch.NoOffer))
 			found = append(found, Finding{Severity: Warning, About: fmt.Sprintf("replica %d", r.ID), What: what, Advice: "Look into its log, and compare its cluster.toml with the operator's."})
 		}
 	}

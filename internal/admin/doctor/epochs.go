@@ -34,7 +34,7 @@ func (s Report) epochFaults(cluster *config.Cluster) (found []Finding) {
 			found = append(found, Finding{Severity: severity, About: about, What: "it " + s.Verdict.Replicas[i].Why, Advice: advice})
 		}
 		if r.Epoch != nil && len(r.Epoch.OldKeys) > 0 {
-			what := fmt.Sprintf("it says that it could not erase old keys: %s", terminal.Quote(fmt.Sprintf("%.300s", strings.Join(r.Epoch.OldKeys, ", "))))
+			what := "it says that it could not erase old keys: " + terminal.Quote(fmt.Sprintf("%.300s", strings.Join(r.Epoch.OldKeys, ", ")))
 			found = append(found, Finding{Severity: Warning, About: about, What: what, Advice: "Delete them on its machine, where bfsd doctor --id confirms which are old; on Kubernetes, delete its Secret. Its key in force is in its data directory."})
 		}
 	}
