@@ -211,7 +211,7 @@ func TestAFollowerPrintsATableAndEndsAtItsTime(t *testing.T) {
 		if !strings.HasPrefix(out, "TIME ") || !strings.HasSuffix(out, " wrote        /f (again)\n") || strings.Contains(out, "other") {
 			t.Errorf("it prints:\n%s", out)
 		}
-		if !strings.Contains(errs, "/f does not exist yet") || !strings.Contains(errs, `"typo"`) {
+		if !strings.Contains(errs, "/f does not exist yet") || !strings.Contains(errs, "front end typo yet") {
 			t.Errorf("it says:\n%s", errs)
 		}
 
