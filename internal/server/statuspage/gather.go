@@ -16,7 +16,7 @@ import (
 type Fetch func(ctx context.Context, id int) (observe.Report, error)
 
 const (
-	reportBytesMax = 2 << 20                // of a replica's answer: flows of a large group take several hundred KiB
+	reportBytesMax = 2 << 20                // of a replica's answer
 	askTimeout     = time.Second            // a replica that takes longer is shown as not answering
 	freshFor       = 500 * time.Millisecond // so that many viewers cost the replicas no more than one
 )

@@ -6,6 +6,8 @@ import (
 	"embed"
 	"log/slog"
 	"net/http"
+	"path"
+	"strings"
 
 	"bfsd/replica/config"
 )
@@ -34,25 +36,48 @@ func (c Config) cluster() *config.Cluster {
 //go:embed static
 var static embed.FS
 
-// Handler serves the page at /, its scripts and style, and its data.
+// contentTypes has the type for each extension in static. Package mime would ask the host's tables.
+var contentTypes = map[string]string{
+	".html": "text/html; charset=utf-8",
+	".css":  "text/css; charset=utf-8",
+	".js":   "text/javascript; charset=utf-8",
+	".svg":  "image/svg+xml",
+}
+
+// Handler serves the status page at /, the diagram at /diagram, and their scripts, styles and data.
 func Handler(cfg Config) http.Handler {
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	g := newGatherer(cfg)
 	mux := http.NewServeMux()
-	for path, file := range map[string]struct{ name, kind string }{
-		"/{$}": {"index.html", "text/html; charset=utf-8"}, "/page.css": {"page.css", "text/css; charset=utf-8"},
-		"/page.js": {"page.js", "text/javascript; charset=utf-8"}, "/draw.js": {"draw.js", "text/javascript; charset=utf-8"}, "/icon.svg": {"icon.svg", "image/svg+xml"},
-	} {
-		content, err := static.ReadFile("static/" + file.name)
+	handleStatic(mux)
+	picture := func(ctx context.Context) (Picture, error) { return g.picture(ctx), nil }
+	mux.Handle("GET /api/cluster", serveJSON(cfg, picture, nameFilter.picture))
+	diagrams := &diagramSource{replicas: g}
+	mux.Handle("GET /api/diagram", serveJSON(cfg, diagrams.diagram, hasNoNames))
+	return Guard(cfg, mux)
+}
+
+// hasNoNames is the filter for an answer that every host may see.
+func hasNoNames[T any](_ nameFilter, answer T) T { return answer }
+
+// handleStatic serves each file in static under its name, and a page without its extension.
+func handleStatic(mux *http.ServeMux) {
+	files, err := static.ReadDir("static")
+	if err != nil {
+		panic("statuspage: the embedded files are not there: " + err.Error())
+	}
+	for _, file := range files {
+		content, err := static.ReadFile("static/" + file.Name())
 		if err != nil {
 			panic("statuspage: an embedded file is not there: " + err.Error())
 		}
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", file.kind)
+		pattern := strings.TrimSuffix(file.Name(), ".html")
+		if pattern == "index" {
+			pattern = "{$}"
+		}
+		mux.HandleFunc("GET /"+pattern, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", contentTypes[path.Ext(file.Name())])
 			_, _ = w.Write(content) // an error means that the client has gone
 		})
 	}
-	picture := func(ctx context.Context) (Picture, error) { return g.picture(ctx), nil }
-	mux.Handle("GET /api/cluster", serveJSON(cfg, picture, nameFilter.picture))
-	return Guard(cfg, mux)
 }

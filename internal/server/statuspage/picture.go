@@ -33,7 +33,6 @@ type Picture struct {
 	Snapshots []observe.Snapshot `json:"snapshots"` // as f+1 replicas report them
 	Replicas  []Replica          `json:"replicas"`
 	Busiest   *activity.Rates    `json:"busiest"` // nil if too few replicas tell
-	Request   *Request           `json:"request"` // the messages of one request; nil if none was seen
 	Timeline  []Moment           `json:"timeline"`
 	Calls     []CallSample       `json:"calls"` // of the front end that serves the page
 }
@@ -115,7 +114,6 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 	if files := p.files(); files != nil {
 		p.Room, p.Snapshots = files.String(), files.Snapshots
 	}
-	p.Request = pick(f, answers)
 	p.Timeline = moments(answers)
 	return p
 }

@@ -199,7 +199,6 @@ function show(picture) {
   showReplicas(picture);
   showGateways(picture);
   showBusiest(picture);
-  drawFlow(picture);
   showLoad(picture);
   showSnapshots(picture);
   showTimeline(picture);
@@ -228,5 +227,6 @@ async function watch() {
   }
 }
 
+keepToken("diagram-link");
 document.addEventListener("visibilitychange", () => { if (!document.hidden) look(); });
 watch();
