@@ -71,6 +71,14 @@ func (c *Cache) LimitPieces(most uint64) {
 	c.pieces.Shrink(most)
 }
 
+// EvictPieces drops a range of a file that is larger than the memory for pieces. It leaves other
+// files alone.
+func (c *Cache) EvictPieces(ino, from, to uint64) {
+	if size, _ := c.LargeFile(ino); size > c.piecesMax {
+		c.pieces.Cut(ino, from, to)
+	}
+}
+
 // PieceBytes returns the memory that parts of large files take. Size does not count it.
 func (c *Cache) PieceBytes() uint64 { return c.pieces.Bytes() }
 

@@ -14,4 +14,5 @@
 //
 // The pages of a large file stay once they are read (pages.go), as its parts and under its watch.
 // Written data do not: the writer's kernel has them, and an upload would displace what others read.
+// Nor do those of a scan that exceeds the cache (behind.go).
 package cache
