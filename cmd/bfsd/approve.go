@@ -17,7 +17,7 @@ type approveCmd struct {
 }
 
 func (approveCmd) Help() string {
-	return `Shows what the signed bytes of the proposal say, asks, and signs. With enough signatures the change takes effect at once. Otherwise the command writes the file again, for the next operator. bfsd operator require sets how many must sign.`
+	return `Shows what the proposal says, asks, and signs. With enough signatures the change takes effect at once. Otherwise the command writes the file again, for the next operator. See docs/approvals.md.`
 }
 
 func (c approveCmd) Run(p *process) error {

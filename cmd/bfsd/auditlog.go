@@ -32,7 +32,7 @@ type logCmd struct {
 }
 
 func (logCmd) Help() string {
-	return `The replicas agree on each record, so none of them can edit or erase one. A key proves the gateway; the client host and the user are as that gateway says. Each path is that of its time. It takes the key of an operator or a backup. If records are missing, it says so first, on standard error.
+	return `Needs the key of an operator or a backup. Paths are shown as they were at the time. If records are missing, the command says so first, on standard error. See docs/history.md.
 
   bfsd audit log /home/ann --since 2h
   bfsd audit log --summary --since 1d

@@ -18,8 +18,8 @@ type logPolicyCmd struct {
 	Off      bool         `xor:"on" help:"Record no more changes. The records stay until they expire."`
 	MaxBytes *parse.Bytes `placeholder:"SIZE" help:"The size of the audit log, in each replica's memory; 0: 64MiB, or 1/64 of a small file system."`
 	Days     *uint32      `placeholder:"N" help:"Records expire after so many days."`
-	Yes      bool         `help:"Do not ask before records are dropped or recording stops."`
-	JSON     bool         `name:"json" help:"Print one JSON object instead of text."`
+	JSON     bool         `name:"json" help:"Print the result as one JSON object."`
+	yesFlag
 	signingFlags
 }
 

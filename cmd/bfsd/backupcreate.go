@@ -29,18 +29,14 @@ type backupCreateCmd struct {
 }
 
 func (backupCreateCmd) Help() string {
-	return `Writes all files and snapshots of a cluster to a tar archive, while users go on working. Every write that was acknowledged before the backup began is in it. Check it with bfsd backup verify.
+	return `Writes all files and snapshots, with every write that was acknowledged before the backup began, while users go on working. The command needs a backup key. Anybody with that key, or the archive, can read every file: keep both like a root password.
 
-bfsd backup restore makes a new cluster from the archive. tar also unpacks its files, without the snapshots:
+The files of a running cluster need temporary space beside FILE, or in TMPDIR with --output -. See docs/backup.md.
+
+bfsd backup restore makes a new cluster from the archive. tar also unpacks its files, without the snapshots. Do that as root on a local disk; bfsd put then copies them into a cluster, with their ACLs.
 
   mkdir -m 700 DIR
   tar -xpf FILE --acls --xattrs -C DIR --strip-components=2 bfsd-backup/files
-
-Do that as root on a local disk, because tar cannot set ACLs through an NFS 4 mount. bfsd put then copies the files into a running cluster, with their ACLs.
-
-No replica is trusted: every piece is checked against a digest that f+1 replicas signed, and their signatures go into the archive. The command needs a backup key, such as backup-ID/key, which bfsd init made. Anybody with that key, or the archive, can read every file: keep both like a root password.
-
-The files of a running cluster go to a temporary file beside FILE first, which shrinks while FILE grows; with --output - that file lies in the directory that TMPDIR names. The command fails at once if they do not fit there. --mirror and --stopped need no such copy.
 
 Exit code 0: written and checked; 4: the cluster does not answer; 5: the mirror is forged or of another cluster, or it is damaged: FILE then has the rest, and the losses are named; 1: anything else.`
 }

@@ -11,7 +11,7 @@ type backupAddKeyCmd struct {
 }
 
 func (backupAddKeyCmd) Help() string {
-	return `A backup key can read every file, and change none. bfsd init makes the first one. Each job that may run at the same time as another needs its own. The command needs an operator's key; bfsd key show lists all keys.`
+	return `A backup key can read every file, and change none. Jobs that may run at the same time need one each. The command needs an operator's key.`
 }
 
 func (c backupAddKeyCmd) Run(p *process) error {

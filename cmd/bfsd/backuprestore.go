@@ -38,13 +38,9 @@ type backupRestoreCmd struct {
 }
 
 func (backupRestoreCmd) Help() string {
-	return `Checks a backup as bfsd backup verify does. Then it makes a new cluster with new keys, as bfsd init does, whose replicas start with the files of the backup. It needs --dir and --hosts. To bring files back in a running cluster, use bfsd snapshot restore instead.
+	return `Checks a backup as bfsd backup verify does, with the same exit codes. Then it makes a new cluster with new keys, as bfsd init does, and writes the files to DIR/genesis. Start it with bfsd deploy, or on one machine with bfsd up --dir DIR. Clients must unmount the old cluster and mount the new one. To bring files back in a running cluster, use bfsd snapshot restore instead.
 
-Besides cluster.toml and the members' directories it writes DIR/genesis. bfsd deploy copies that file to the replicas' data disks, where they free it as they load it; by hand, put it beside cluster.toml. On one machine, bfsd up --dir DIR runs the cluster.
-
-The export policy of the old cluster stays in force, for front ends with the same names, and for the client hosts in --nfs-clients and --machines: others may have been revoked since. The command names each export that loses a front end, and the hosts that it leaves out. NFS clients must unmount the old cluster and mount the new one: it is another file system to them.
-
-Exit code 0: success; otherwise as for bfsd backup verify. A backup that fails that check makes no cluster.`
+The old export policy stays in force, but only for front ends with the same names, and for the client hosts in --nfs-clients and --machines: others may have been revoked since. The command names those that it leaves out. See docs/backup.md.`
 }
 
 func (c backupRestoreCmd) Run(p *process) error {

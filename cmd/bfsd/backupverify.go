@@ -27,11 +27,11 @@ func (f archiveFlags) job(p *process, config string) (dump.Restore, error) {
 
 type backupVerifyCmd struct {
 	archiveFlags
-	JSON bool `name:"json" help:"Print one JSON object instead of text."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (backupVerifyCmd) Help() string {
-	return `Checks every byte of a backup against the digest that f+1 replicas signed, and then the consistency of the file system in it. It needs the cluster's cluster.toml, but no running cluster and no key, and changes nothing.
+	return `Checks every byte against the replicas' signatures, and then the consistency of the file system. It needs cluster.toml, but no running cluster and no key.
 
 Exit code 0: the backup is sound; 5: it is damaged, has lost data, is forged, of another cluster, or no backup; 1 or 2: any other error, also if nobody signed all of it, or if the trusted cluster.toml has other keys than those that did.`
 }

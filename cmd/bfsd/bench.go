@@ -24,14 +24,16 @@ type benchCmd struct {
 	Runs     int      `default:"5" placeholder:"N" help:"Runs in each directory (${default})."`
 	Scale    int      `default:"10" placeholder:"N" help:"Size of a run (${default}), in units of 70 source files (andrew), 50 files and 100 transactions (postmark), 20 files and 10 MiB (everyday), or 16 MiB."`
 	Phases   []string `placeholder:"LIST" help:"Measure only these phases, such as Copy,ReadAll."`
-	Compiler string   `enum:"auto,tcc,gcc,cc,go" default:"auto" placeholder:"NAME" help:"Compiler of the phase Make: tcc, gcc, cc or go. Default: the first that is installed."`
+	Compiler string   `enum:"auto,tcc,gcc,cc,go" default:"auto" placeholder:"NAME" help:"Compiler of the phase Make (default: the first of tcc, gcc, cc and go that is installed)."`
 	JSON     bool     `name:"json" help:"Print the result and every run as JSON."`
 }
 
 func (benchCmd) Help() string {
-	return `For example, compare a cluster with the server that it replaces: bfsd bench /mnt/bfsd /mnt/old
+	return `To compare a cluster with the server that it replaces:
 
-The directories take turns. Each run works in a fresh subdirectory, reads its files back from the server to verify them, and removes that subdirectory, also after Ctrl-C. ` + snapshotsKeepFiles + `
+  bfsd bench /mnt/bfsd /mnt/old
+
+The directories take turns. Each run works in a fresh subdirectory, verifies its files, and removes them, also after Ctrl-C. ` + snapshotsKeepFiles + `
 
 Without a working compiler, the phase Make is left out.`
 }

@@ -40,7 +40,7 @@ func buildInfo() prometheus.Collector {
 }
 
 type versionCmd struct {
-	JSON bool `name:"json" help:"Print one JSON object instead of a line."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (c versionCmd) Run(p *process) error {

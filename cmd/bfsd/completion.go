@@ -18,7 +18,7 @@ type completionCmd struct {
 }
 
 func (completionCmd) Help() string {
-	return `With the script, the Tab key completes commands, flags, their choices, and local paths. It never contacts a cluster. The Debian package installs it for all three shells. Otherwise, add one line to your shell's startup file:
+	return `The Debian package installs the script for all three shells. Otherwise, add one line to your shell's startup file:
 
     source <(bfsd completion bash)   # ~/.bashrc
     source <(bfsd completion zsh)    # ~/.zshrc, after compinit

@@ -209,7 +209,8 @@ func TestTheHelpUsesTheCurrentNamesAndTheFieldsTerms(t *testing.T) {
 			texts = append(texts, argument.Help)
 		}
 		for _, text := range texts {
-			for _, word := range outdatedWords.FindAllString(text, -1) {
+			prose := pageInProse.ReplaceAllString(text, "") // pages keep their file names
+			for _, word := range outdatedWords.FindAllString(prose, -1) {
 				if !namesCertifiedHosts(name, word) {
 					t.Errorf("the help of bfsd %s says %q: %s", name, word, text)
 				}

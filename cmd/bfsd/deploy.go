@@ -29,10 +29,12 @@ type deployCmd struct {
 }
 
 func (deployCmd) Help() string {
-	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It first checks all hosts, and changes nothing if one has a problem. It restarts only members that differ, and replicas one at a time while the others keep a quorum. Your copy of a key is deleted once its member works, except for a backup key. A cluster that is too old for a rolling upgrade needs all replicas to stop together: the command asks, and a script needs --pause --yes. Repeat an interrupted command. An upgrade first lists whom the new defaults would lock out, and runs bfsd export-policy upgrade if that is nobody; both need an operator's key. See docs/deploy.md.
+	return `Installs the program, cluster.toml and each member's own key through ssh, and starts the services. It changes nothing if a host has a problem, and restarts only members that differ, replicas one at a time. Your copy of a key is deleted once its member works, except for a backup key. Repeat an interrupted command. See docs/deploy.md.
 
   bfsd deploy                      # the replicas
   bfsd deploy desk=desk.example    # a gateway, mounted at /mnt/bfsd
+
+An upgrade needs an operator's key to check whom it would lock out. If the cluster is too old for a rolling upgrade, all replicas must stop together: the command asks, and a script needs --pause --yes.
 
 Exit code 0: the members work; 2: a step needs your consent; 6: all replicas are deployed, but doctor finds something wrong.`
 }

@@ -18,7 +18,7 @@ type duCmd struct {
 	Depth *uint32 `placeholder:"N" help:"List so many levels of directories below PATH (1)."`
 	By    string  `enum:"path,user" default:"path" placeholder:"WHAT" help:"Print a row for each path (default) or user."`
 	Sort  string  `enum:"bytes,files" default:"bytes" placeholder:"WHAT" help:"Begin with the most bytes (default), or with the most files and directories."`
-	JSON  bool    `name:"json" help:"Print one JSON object instead of a table."`
+	JSON  bool    `name:"json" help:"Print the result as one JSON object."`
 	operatorFlags
 }
 

@@ -22,7 +22,7 @@ type exportPolicyAllowCmd struct {
 }
 
 func (exportPolicyAllowCmd) Help() string {
-	return `Adds the hosts to the export policy, or replaces the rights that they have in this directory. Other exported directories stay as they are, also those below it. Where a front end's own host may only read, so may its --nfs-clients. A front end logs this command when it refuses a mount.`
+	return `Adds the hosts to the export policy, or replaces their rights in this directory. Other exports stay as they are, also those below it. Where a front end's own host may only read, so may its --nfs-clients.`
 }
 
 func (c exportPolicyAllowCmd) checkFlags() error {

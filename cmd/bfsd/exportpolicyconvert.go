@@ -12,7 +12,7 @@ import (
 
 type exportPolicyConvertCmd struct {
 	File string `arg:"" nonempty:"" placeholder:"FILE" help:"A file in the format of exports(5); - is standard input."`
-	JSON bool   `name:"json" help:"Print one JSON object instead of TOML."`
+	JSON bool   `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (exportPolicyConvertCmd) Help() string {

@@ -24,7 +24,7 @@ type exportPolicyUpgradeCmd struct {
 }
 
 func (exportPolicyUpgradeCmd) Help() string {
-	return `An upgraded cluster keeps its feature level until this command has replaced three kinds of entries. One without machines then serves only each front end's own host. One with networks and no front_ends serves only the replicas. One that is bound to a user serves only its first gateway. Hosts in --keep-hosts keep what they have.
+	return `An upgraded cluster keeps its feature level until this command has narrowed the entries that give more than they seem to: those without machines, those with networks and no front_ends, and those that bind several gateways to a user. See docs/upgrading.md.
 
 The command lists whom that would lock out, and refuses if they may have mounted. It also works before the replicas are upgraded. bfsd deploy and bfsd up run it if nobody would be locked out.`
 }

@@ -20,15 +20,13 @@ type fsckCmd struct {
 	Mirror  string  `xor:"source,dir" placeholder:"DIR" nonempty:"" help:"Check this directory of bfsd mirror instead, as bfsd backup verify does: exit code 5 says that it is damaged, forged or of another cluster."`
 	Trust   string  `xor:"trust" placeholder:"FILE" nonempty:"" help:"With --mirror: a trusted copy of cluster.toml, as for bfsd backup verify (default: that of --config)."`
 	NoTrust bool    `xor:"trust" help:"With --mirror: accept a mirror of any cluster."`
-	JSON    bool    `name:"json" help:"Print one JSON object instead of text."`
+	JSON    bool    `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (fsckCmd) Help() string {
-	return `Reads a stopped replica's last checkpoint, compares its root with the one the replica recorded, and checks every invariant of the file system: link counts, parents, reachability, orphaned pages and entries, sizes, quotas and counters. Nothing is changed. Exit code 0: sound; 1: not.
+	return `Verifies the checkpoint's digest and every invariant of the file system, and changes nothing. Give either --id or --mirror. Exit code 0: sound; 1: not.
 
-To repair one replica, while bfsd status says that all others work, run bfsd set-aside --dir DIR, and start it: it fetches the state from them. Never do that to several at once: their stores may be the only copies.
-
-Give either --id or --mirror.`
+To repair one replica, while bfsd status says that all others work, run bfsd set-aside --dir DIR, and start it. Never do that to several at once: their stores may be the only copies.`
 }
 
 func (c fsckCmd) Run(p *process) error {

@@ -33,7 +33,7 @@ type gatewayCmd struct {
 }
 
 func (gatewayCmd) Help() string {
-	return `Run it on the client host that mounts the file system, on loopback. It returns only answers that 2f+1 replicas gave, so no single replica is trusted. While it cannot reach enough replicas, calls wait, as a "hard" mount expects.`
+	return `Serves NFS, by default on loopback, and returns only answers that 2f+1 replicas gave. While it cannot reach enough replicas, calls wait, as a "hard" mount expects.`
 }
 
 func (c gatewayCmd) Run(p *process) error {

@@ -37,11 +37,11 @@ type gatewayAddCmd struct {
 }
 
 func (gatewayAddCmd) Help() string {
-	return `Makes a key for the gateway, and registers it with the replicas. The command needs an operator's key. The replicas need neither a restart nor a new cluster.toml.
+	return `Registers the new key with the replicas, which need no restart. The command needs an operator's key.
 
-If one directory is exported, the gateway's own host may use it like those of all other gateways. With several, it gets only what --export or --like names, and the entries without front_ends. Its root is squashed unless you add --squash none, and it is never bound to a user. The command prints these rights, and bfsd export-policy changes them.
+If one directory is exported, the gateway's own host may use it. With several, it gets only what --export or --like names, and the entries without front_ends. It is never bound to a user. The command prints these rights, and bfsd export-policy changes them.
 
-Then install the gateway with bfsd deploy NAME=HOST. Or copy the two files that the command names to the client host, and start bfsd gateway there.`
+Then install the gateway with bfsd deploy NAME=HOST, or copy the two files that the command names to the client host, and start bfsd gateway there.`
 }
 
 func (c gatewayAddCmd) Run(p *process) error {
@@ -59,7 +59,7 @@ func (c gatewayAddCmd) Run(p *process) error {
 // newClientFlags belong to the commands that add a gateway, an operator or a backup key.
 type newClientFlags struct {
 	Encrypt   string `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
-	NoEncrypt bool   `xor:"encrypt" help:"Write the new key in clear text, although the old ones are encrypted."`
+	NoEncrypt bool   `xor:"encrypt" help:"Write new keys in clear text, although the old ones are encrypted."`
 	signingFlags
 }
 

@@ -23,7 +23,7 @@ func hasRole(m *operator.Member, role string) bool {
 type gatewayListCmd struct{ clientListFlags }
 
 func (gatewayListCmd) Help() string {
-	return `Asks the replicas, so the list is right even if this machine's cluster.toml is outdated. It has the members that may connect, whether they run or not.`
+	return `Asks the replicas, so the list is right even if cluster.toml is outdated. It includes members that do not run.`
 }
 
 func (c gatewayListCmd) operate(p *process, o *operator.Operator) error {
@@ -33,7 +33,7 @@ func (c gatewayListCmd) operate(p *process, o *operator.Operator) error {
 // clientListFlags belong to the commands that list gateways, operators and backup keys.
 type clientListFlags struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (c clientListFlags) list(p *process, o *operator.Operator, role string) error {

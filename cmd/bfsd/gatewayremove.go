@@ -18,7 +18,7 @@ import (
 type gatewayRemoveCmd struct{ removeClientFlags }
 
 func (gatewayRemoveCmd) Help() string {
-	return `The replicas refuse the gateway from the next operation on, whatever cluster.toml says, and never reuse its number. No restart is needed. The command also accepts an operator or a backup key.`
+	return `The replicas refuse the gateway from the next operation on, without a restart and whatever cluster.toml says. The command also accepts an operator or a backup key.`
 }
 
 func (c gatewayRemoveCmd) operate(p *process, o *operator.Operator) error {

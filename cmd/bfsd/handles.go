@@ -16,7 +16,8 @@ type handlesRenewCmd struct {
 }
 
 func (handlesRenewCmd) Help() string {
-	return `In an upgraded cluster, the handles of the oldest files may be computable from cluster.toml; bfsd doctor says so. With one, a user can open a file although its directory is closed. This command gives all files new handles, also in snapshots, and releases all locks. It takes a moment for any number of files, and changes nothing in a cluster that has no such files.
+	return `In an upgraded cluster, the handles of the oldest files may be computable from cluster.toml, which lets a user open a file in a closed directory; bfsd doctor says so. In such a cluster, this command gives all files new handles, and releases all locks.
+
 Unmount the file system on all client hosts first, and stop programs that use the Go package. On a mount that stays, open files and working directories go stale, and what they have not written is lost.`
 }
 

@@ -18,8 +18,8 @@ import (
 )
 
 type initCmd struct {
-	Replace       *uint32 `placeholder:"I" xor:"replace" help:"Instead of making a cluster, give replica I of the one in DIR a new key, for the machine that replaces a dead one (with --hosts HOST if its address differs), and print the next steps."`
-	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Instead of making a cluster, give client ID of the one in DIR a new key, and print the next steps. It is for a cluster without an operator: others use bfsd key replace."`
+	Replace       *uint32 `placeholder:"I" xor:"replace" help:"Only give replica I of the cluster in DIR a new key, for the machine that replaces a dead one (with --hosts HOST if its address differs)."`
+	ReplaceClient *uint32 `placeholder:"ID" xor:"replace" help:"Only give client ID of the cluster in DIR a new key. If the cluster has an operator, use bfsd key replace instead."`
 	NoEncrypt     bool    `help:"With --replace or --replace-client: write the new key in clear text, although the old one is encrypted."`
 	yesFlag
 	clusterFlags

@@ -35,7 +35,7 @@ For the replicas' keys, use bfsd member rotate-keys or bfsd member replace.`
 
 type keyShowCmd struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (c keyShowCmd) operate(p *process, o *operator.Operator) error {
@@ -73,7 +73,7 @@ type keyMakeCmd struct {
 	Number         uint32 `required:"" placeholder:"N" help:"The new key's number: one more than bfsd key show prints for the member."`
 	Out            string `name:"output" short:"o" required:"" type:"path" placeholder:"FILE" help:"The new key file; it must not exist."`
 	PassphraseFile string `type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt it with the passphrase in this file's first line."`
-	NoEncrypt      bool   `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
+	NoEncrypt      bool   `xor:"encrypt" help:"Write new keys in clear text, although the old ones are encrypted."`
 }
 
 func (c keyMakeCmd) Run(p *process) error {
@@ -124,7 +124,7 @@ type keyReplaceCmd struct {
 	Public    *auth.PublicKey `placeholder:"KEY" help:"The public key that bfsd key make printed on the member's machine (default: make a key here)."`
 	Number    uint32          `placeholder:"N" help:"With --public: the number given to bfsd key make."`
 	Encrypt   string          `name:"encrypt" type:"path" placeholder:"FILE" xor:"encrypt" help:"Encrypt the new key file with the passphrase in this file's first line (default: as the old keys are, with that of --passphrase-file)."`
-	NoEncrypt bool            `xor:"encrypt" help:"Write the new key in clear text, although the old one is encrypted."`
+	NoEncrypt bool            `xor:"encrypt" help:"Write new keys in clear text, although the old ones are encrypted."`
 }
 
 func (c keyReplaceCmd) Run(p *process) error {

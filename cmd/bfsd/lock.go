@@ -19,7 +19,7 @@ type lockCmd struct {
 
 type lockListCmd struct {
 	Path string `arg:"" optional:"" nonempty:"" placeholder:"PATH" help:"Only in this file or tree, by its path in the cluster, such as /home/ann."`
-	JSON bool   `name:"json" help:"Print one JSON object instead of a table."`
+	JSON bool   `name:"json" help:"Print the result as one JSON object."`
 	operatorFlags
 }
 

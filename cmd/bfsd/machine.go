@@ -119,7 +119,7 @@ type machineRemoveCmd struct {
 }
 
 func (machineRemoveCmd) Help() string {
-	return `Takes the client host out of the export policy, with the exports that were made only for it. The replicas refuse its next operation, through any front end, and it loses what it has not written yet. Its front end frees its locks within 15 seconds. bfsd machine add with the same name makes a new key.`
+	return `Takes the client host out of the export policy, with the exports that were made only for it. It loses its locks, and what it has not written yet. bfsd machine add with the same name makes a new key.`
 }
 
 func (c machineRemoveCmd) operate(p *process, o *operator.Operator) error {

@@ -14,11 +14,11 @@ import (
 
 type machineListCmd struct {
 	operatorFlags
-	JSON bool `name:"json" help:"Print one JSON object instead of a table."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (machineListCmd) Help() string {
-	return `Prints a row for each entry of the export policy that names a client host of bfsd machine add. Hosts that mount through a gateway of their own are in bfsd gateway list, and networks that may mount are in bfsd export-policy show.`
+	return `Lists the client hosts of bfsd machine add. Those with a gateway of their own are in bfsd gateway list, and networks that may mount are in bfsd export-policy show.`
 }
 
 // machineAccess is a row of bfsd machine list --json.

@@ -108,7 +108,7 @@ type newcomerFlags struct {
 	Listen    string           `placeholder:"ADDRESS" help:"A new replica listens on this address of its machine, if others reach it at a different one (NAT, clouds); 0.0.0.0 means all."`
 	Public    []auth.PublicKey `placeholder:"KEY" xor:"join" nonempty:"" help:"What bfsd member make-key has printed on each new machine (default: make the join keys here)."`
 	Encrypt   string           `name:"encrypt" type:"path" placeholder:"FILE" xor:"join" help:"Encrypt the join keys with the passphrase in this file's first line; the new replicas need it to start."`
-	NoEncrypt bool             `xor:"join" help:"Write the new keys in clear text, although the old ones are encrypted."`
+	NoEncrypt bool             `xor:"join" help:"Write new keys in clear text, although the old ones are encrypted."`
 }
 
 func (c newcomerFlags) bring(p *process, change membership.Change) error {

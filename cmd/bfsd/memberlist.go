@@ -15,7 +15,7 @@ import (
 type memberListCmd struct {
 	configFlag
 	Timeout time.Duration `default:"2s" help:"How long to wait for each replica (${default})."`
-	JSON    bool          `name:"json" help:"Print one JSON object instead of a table."`
+	JSON    bool          `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (c memberListCmd) Run(p *process) error {

@@ -31,13 +31,9 @@ type mirrorCmd struct {
 }
 
 func (mirrorCmd) Help() string {
-	return `Brings DIR to the present state of a running cluster, snapshots included, and fetches only what has changed. Every piece is checked against a digest that f+1 replicas signed. DIR keeps its last state until the next one is whole, and an interrupted run goes on where it stopped.
+	return `Brings DIR to the present state of a running cluster, snapshots included. DIR keeps its last state until the next one is whole, and an interrupted run resumes. A mirror follows deletions, also of snapshots: keep archives, too. It refuses a cluster that was rolled back. The command needs a backup key. Anybody with that key, or DIR, can read every file. See docs/mirror.md.
 
-Without the cluster, bfsd backup restore DIR makes a new one, bfsd backup create --mirror DIR writes a tar archive, and bfsd backup verify DIR checks it. A mirror follows deletions, also of snapshots: keep archives, too.
-
-A mirror refuses a cluster that was rolled back to before the last run, as after all disks were restored, and goes on refusing it.
-
-The command needs a backup key, which bfsd backup add-key makes. Anybody with that key, or DIR, can read every file.
+Without the cluster, bfsd backup restore DIR makes a new one, bfsd backup create --mirror DIR writes a tar archive, and bfsd backup verify DIR checks the mirror.
 
 Exit code 0: up to date; 4: the cluster does not answer; 1: anything else.`
 }

@@ -42,7 +42,7 @@ type operatorAddCmd struct {
 }
 
 func (operatorAddCmd) Help() string {
-	return `Makes the key file operator-ID/key beside cluster.toml, registers it with the replicas, and prints what to give to the new operator. The command needs the key of an existing operator. Nothing restarts.`
+	return `Makes operator-ID/key beside cluster.toml, registers it with the replicas, and prints what to give to the new operator. The command needs an existing operator's key.`
 }
 
 func (c operatorAddCmd) Run(p *process) error {

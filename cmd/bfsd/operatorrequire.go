@@ -18,9 +18,7 @@ type operatorRequireCmd struct {
 }
 
 func (operatorRequireCmd) Help() string {
-	return `From then on, the replicas execute a command only with the signatures of N operators, also this one. One operator adds --propose FILE to the command, and the others run bfsd approve FILE.
-
-One signature still suffices to take or keep a snapshot, to remove a gateway or a machine, to cancel a change of the replicas, and to enlarge the file system or the audit log. Root on most replicas stays above the rule, through bfsd rescue.`
+	return `From then on, a command needs the signatures of that many operators, also this one. One operator adds --propose FILE to the command, and the others run bfsd approve FILE. A few harmless commands still need only one, and root on most replicas stays above the rule. See docs/approvals.md.`
 }
 
 func (c operatorRequireCmd) checkFlags() error {

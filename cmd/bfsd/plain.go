@@ -19,7 +19,7 @@ type plainCmd struct {
 }
 
 func (plainCmd) Help() string {
-	return `One process with one file system in memory, not replicated: when it stops, the files are gone. It is the baseline for measuring the cost of replication (BFS-nr in the paper).`
+	return `Keeps one file system in memory: when it stops, the files are gone. It corresponds to BFS-nr in the paper.`
 }
 
 func (c plainCmd) Run(p *process) error {

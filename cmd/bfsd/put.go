@@ -31,7 +31,9 @@ type putCmd struct {
 }
 
 func (putCmd) Help() string {
-	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, ACLs and users' extended attributes (xattrs). It follows no symbolic link below the source or in the cluster, and deletes nothing without --delete. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. The exit code is 1 if a file was left out, differs or does not fit. docs/moving.md has the steps of a move.`
+	return `Keeps numeric owners, modes, modification times, hard links, holes, devices, ACLs and users' extended attributes (xattrs), and follows no symbolic link below the source or in the cluster. Another run completes an interrupted one, and replaces each file whose size or time differs, even a newer one. See docs/moving.md.
+
+Exit code 1: a file was left out, differs or does not fit.`
 }
 
 func (c putCmd) Run(p *process) error {

@@ -9,12 +9,12 @@ import (
 type quotaSnapshotsCmd struct {
 	On   bool `xor:"on" help:"Let them count, as in a new cluster."`
 	Off  bool `xor:"on" help:"Let them count for no quota."`
-	JSON bool `name:"json" help:"Print one JSON object instead of text."`
+	JSON bool `name:"json" help:"Print the result as one JSON object."`
 	signingFlags
 }
 
 func (quotaSnapshotsCmd) Help() string {
-	return `Snapshots keep what users overwrite or remove, so a directory that is rewritten can fill the file system within its quota. With --on, what snapshots hold of a directory counts towards its quota while the file system is in its last eighth. That directory then gets "Disk quota exceeded", and the others go on. Removing files always works, and no snapshot is deleted. Without a flag, the command prints the setting.`
+	return `With --on, what snapshots hold of a directory counts towards its quota while the file system is in its last eighth. A directory that is rewritten often then gets "Disk quota exceeded" instead of filling the file system. Without a flag, the command prints the setting. See docs/quotas.md.`
 }
 
 func (c quotaSnapshotsCmd) operate(p *process, o *operator.Operator) error {

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -58,20 +57,37 @@ func TestHelpTextsBecomeMarkdown(t *testing.T) {
 const referenceIntroduction = `<!-- Generated from the help texts in cmd/bfsd: ` + regenerateReference + ` -->
 # Command reference
 
-This page lists every command of bfsd with its arguments and flags. The program prints the same text when you add ´--help´ to a command, and [the Tab key can complete](guide.md#shell-completion) the names.
+This page lists every command of bfsd with its arguments and flags. The program prints the same text when you add ´--help´ to a command, and [the Tab key can complete](guide.md#shell-completion) the names. All commands share one set of [exit codes](monitoring.md#exit-codes).
 
-In a usage line, ´<name>´ is an argument, brackets mark optional parts, and ´...´ means that an argument may be repeated. Write a flag's value as ´--flag VALUE´ or ´--flag=VALUE´. A flag overrides its environment variable.
+A command with arguments or required flags has a usage line. There, ´<name>´ is an argument, brackets mark optional parts, and ´...´ means that an argument may be repeated. Write a flag's value as ´--flag VALUE´ or ´--flag=VALUE´. A flag overrides its environment variable.
 `
+
+// flagGroup is a set of flags that the page describes once, in the words of one command. The
+// section of a command only names those that it has in the same words.
+type flagGroup struct {
+	title   string
+	command string
+	flags   string // their names, separated by spaces
+}
+
+var flagGroups = []flagGroup{
+	{"Common flags", "audit policy", "config key passphrase-file timeout propose json yes"},
+	{"Front-end flags", "plain", "frontend read-timeout rpcbind manage-gids nfs4-acl tls tls-dir trust-local-users reserved-ports"},
+	{"Size flags", "init", "max-bytes max-files"},
+	{"New-key flags", "gateway add", "encrypt no-encrypt"},
+	{"Verification flags", "backup verify", "trust no-trust drop-unsigned"},
+	{"Membership flags", "member grow", "prepare despite port listen public encrypt"},
+}
 
 // reference writes docs/commands.md.
 type reference struct {
 	strings.Builder
-	shared map[string]string // by flag name, the row that "Shared flags" has
+	groupOf map[string]string // by a flag's list item, the title of the group that has it
 }
 
 func commandReference(root *kong.Node) string {
 	commands := root.Leaves(true)
-	r := &reference{shared: sharedFlagRows(commands)}
+	r := &reference{groupOf: map[string]string{}}
 	r.WriteString(strings.ReplaceAll(referenceIntroduction, "´", "`"))
 	r.writeIndex(commands)
 	r.writeSharedFlags(root)
@@ -87,88 +103,120 @@ func (r *reference) paragraph(text string) {
 	}
 }
 
-// table writes nothing if there are no rows.
-func (r *reference) table(left, right string, rows []string) {
-	if len(rows) > 0 {
-		r.paragraph(tableRow(left, right) + "\n|---|---|\n" + strings.Join(rows, "\n"))
-	}
-}
+func (r *reference) list(items []string) { r.paragraph(strings.Join(items, "\n")) }
 
 func (r *reference) writeIndex(commands []*kong.Node) {
-	var groups []string
-	rows := map[string][]string{}
+	var titles []string
+	links := map[string][]string{}
 	for _, command := range commands {
-		group := strings.TrimSuffix(command.ClosestGroup().Title, ":")
-		if rows[group] == nil {
-			groups = append(groups, group)
+		title := command.ClosestGroup().Title
+		if links[title] == nil {
+			titles = append(titles, title)
 		}
 		name := commandWords(command)
-		link := fmt.Sprintf("[%s](#bfsd-%s)", name, strings.ReplaceAll(name, " ", "-"))
-		rows[group] = append(rows[group], tableRow(link, markdown(command.Help)))
+		links[title] = append(links[title], headingLink(name, "bfsd "+name))
 	}
-	for _, group := range groups {
-		r.paragraph("**" + group + "**")
-		r.table("command", "purpose", rows[group])
+	for _, title := range titles {
+		r.paragraph("**" + title + "** " + strings.Join(links[title], ", ") + ".")
 	}
 }
 
 func (r *reference) writeSharedFlags(root *kong.Node) {
 	r.paragraph("## Shared flags")
 	r.paragraph("Every command takes these flags:")
-	var rows []string
+	var items []string
 	for _, flag := range root.Flags {
-		rows = append(rows, flagRow(flag))
+		items = append(items, flagItem(flag))
 	}
-	r.table("flag", "meaning", rows)
-	r.paragraph("Many commands take the following ones. Their sections only name them, unless the meaning differs.")
-	r.table("flag", "meaning", slices.Sorted(maps.Values(r.shared)))
-}
-
-// sharedFlagRows returns, by name, the most common description of each flag that many commands have alike.
-func sharedFlagRows(commands []*kong.Node) map[string]string {
-	const many = 6
-	shared, uses := map[string]string{}, map[string]int{}
-	for _, command := range commands {
+	r.list(items)
+	r.paragraph("Several commands take each of the following flags. Their sections link here after \"Also\", unless the meaning differs.")
+	flags := map[string]*kong.Flag{}
+	for _, command := range root.Leaves(true) {
 		for _, flag := range ownFlags(command) {
-			row := flagRow(flag)
-			uses[row]++
-			if uses[row] >= many && uses[row] > uses[shared[flag.Name]] {
-				shared[flag.Name] = row
-			}
+			flags[commandWords(command)+" --"+flag.Name] = flag
 		}
 	}
-	return shared
+	for _, group := range flagGroups {
+		r.writeFlagGroup(group, flags)
+	}
+}
+
+// writeFlagGroup takes the flags of all commands, by names such as "gateway add --encrypt".
+func (r *reference) writeFlagGroup(group flagGroup, flags map[string]*kong.Flag) {
+	var items []string
+	for name := range strings.FieldsSeq(group.flags) {
+		flag := flags[group.command+" --"+name]
+		if flag == nil {
+			panic(fmt.Sprintf("flagGroups: bfsd %s has no --%s", group.command, name))
+		}
+		item := flagItem(flag)
+		r.groupOf[item] = group.title
+		items = append(items, item)
+	}
+	r.paragraph("### " + group.title)
+	r.list(items)
 }
 
 func (r *reference) writeCommand(command *kong.Node) {
 	name := commandWords(command)
 	r.paragraph("## bfsd " + name)
-	r.paragraph(markdown(command.Help))
-	r.paragraph("```text\nbfsd " + name + strings.TrimPrefix(command.Summary(), command.Path()) + "\n```")
+	r.paragraph(markdown(command.Help) + otherSpellings(command))
+	required := strings.TrimSuffix(strings.TrimPrefix(command.Summary(), command.Path()), " [flags]")
+	if required != "" {
+		r.paragraph("```text\nbfsd " + name + required + "\n```")
+	}
 	r.paragraph(markdown(command.Detail))
-	if command.Parent.DefaultCmd == command {
-		r.paragraph("You may leave out the word `" + command.Name + "`.")
-	}
-	for _, alias := range command.Aliases {
-		r.paragraph("`bfsd " + strings.TrimSuffix(name, command.Name) + alias + "` does the same.")
-	}
-	var rows, shared []string
+	var items []string
 	for _, argument := range command.Positional {
-		rows = append(rows, tableRow("`<"+argument.Name+">`", markdown(argument.Help)))
+		items = append(items, listItem("<"+argument.Name+">", markdown(argument.Help)))
 	}
-	r.table("argument", "meaning", rows)
-	rows = nil
+	named := map[string][]string{}
 	for _, flag := range ownFlags(command) {
-		if row := flagRow(flag); row == r.shared[flag.Name] {
-			shared = append(shared, "`--"+flag.Name+"`")
+		item := flagItem(flag)
+		if title := r.groupOf[item]; title != "" {
+			named[title] = append(named[title], "`--"+flag.Name+"`")
 		} else {
-			rows = append(rows, row)
+			items = append(items, item)
 		}
 	}
-	r.table("flag", "meaning", rows)
-	if len(shared) > 0 {
-		r.paragraph("[Shared flags](#shared-flags): " + strings.Join(shared, ", ") + ".")
+	r.list(items)
+	r.paragraph(sharedFlagsLine(named))
+}
+
+// sharedFlagsLine takes the names of a command's shared flags, by the title of their group. A title
+// stands for a long group that the command has whole.
+func sharedFlagsLine(named map[string][]string) string {
+	const long = 4
+	var links []string
+	for _, group := range flagGroups {
+		names := named[group.title]
+		isWhole := len(names) == len(strings.Fields(group.flags))
+		if isWhole && len(names) >= long {
+			names = []string{"all " + strings.ToLower(group.title)}
+		}
+		if len(names) > 0 {
+			links = append(links, headingLink(strings.Join(names, ", "), group.title))
+		}
 	}
+	if len(links) == 0 {
+		return ""
+	}
+	return "Also: " + strings.Join(links, ", ") + "."
+}
+
+// otherSpellings returns the sentences that follow a command's purpose.
+func otherSpellings(command *kong.Node) (text string) {
+	if command.Parent.DefaultCmd == command {
+		text += " You may leave out the word `" + command.Name + "`."
+	}
+	for _, alias := range command.Aliases {
+		text += " Alias: `" + alias + "`."
+	}
+	return text
+}
+
+func headingLink(text, heading string) string {
+	return "[" + text + "](#" + strings.ToLower(strings.ReplaceAll(heading, " ", "-")) + ")"
 }
 
 // commandWords returns the words that select a command.
@@ -187,7 +235,7 @@ func ownFlags(command *kong.Node) (flags []*kong.Flag) {
 	return slices.DeleteFunc(flags, func(flag *kong.Flag) bool { return flag.Hidden })
 }
 
-func flagRow(flag *kong.Flag) string {
+func flagItem(flag *kong.Flag) string {
 	name := "--" + flag.Name
 	if flag.Short != 0 {
 		name = "-" + string(flag.Short) + ", " + name
@@ -196,7 +244,8 @@ func flagRow(flag *kong.Flag) string {
 		name += ", --no-" + flag.Name
 	}
 	if !flag.IsBool() {
-		name += "=" + cmp.Or(strings.ReplaceAll(flag.Enum, ",", "|"), flag.FormatPlaceHolder())
+		choices := strings.ReplaceAll(strings.TrimSuffix(flag.Enum, ","), ",", "|")
+		name += "=" + cmp.Or(choices, flag.FormatPlaceHolder())
 	}
 	meaning := markdown(flag.Help)
 	help := strings.ReplaceAll(flag.Help, ",", "") // numbers have separators there
@@ -207,12 +256,11 @@ func flagRow(flag *kong.Flag) string {
 	for _, env := range flag.Envs {
 		meaning += " Environment: `" + env + "`."
 	}
-	return tableRow("`"+name+"`", meaning)
+	return listItem(name, meaning)
 }
 
-func tableRow(left, right string) string {
-	cell := strings.NewReplacer("|", `\|`, "\n", " ")
-	return "| " + cell.Replace(left) + " | " + cell.Replace(right) + " |"
+func listItem(name, meaning string) string {
+	return "- `" + name + "`: " + strings.ReplaceAll(meaning, "\n", " ")
 }
 
 var (

@@ -14,11 +14,11 @@ type resizeCmd struct {
 	signingFlags
 	MaxBytes parse.Bytes `placeholder:"SIZE" help:"Bytes of file data, such as 8GiB or 8589934592."`
 	MaxFiles uint64      `placeholder:"N" help:"Files, directories and everything else with an inode."`
-	JSON     bool        `name:"json" help:"Print one JSON object instead of text."`
+	JSON     bool        `name:"json" help:"Print the result as one JSON object."`
 }
 
 func (resizeCmd) Help() string {
-	return `Enlarges the file system of a running cluster, or shrinks it, at most to the space in use. The command needs an operator's key, and takes effect on all replicas at once. With durability memory, all files must fit into each replica's memory.`
+	return `The file system can grow, or shrink down to the space in use. The command needs an operator's key. With durability memory, all files must fit into each replica's memory.`
 }
 
 func (c resizeCmd) checkFlags() error {

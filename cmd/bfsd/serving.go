@@ -22,9 +22,9 @@ import (
 
 // frontendFlags choose how a process serves NFS.
 type frontendFlags struct {
-	Frontend    string        `enum:"bfsd,go-nfs" default:"bfsd" help:"The NFS front end: bfsd (pipelined, with users' credentials and persistent handles) or go-nfs (willscott/go-nfs, for comparison)."`
+	Frontend    string        `enum:"bfsd,go-nfs" default:"bfsd" help:"The NFS server: bfsd's own, or go-nfs (willscott/go-nfs, only for comparison)."`
 	ReadTimeout time.Duration `default:"30s" placeholder:"TIME" help:"How long a read-only call waits for the replicas before the client is told to retry later (${default}). Changes wait as long as their connection lasts."`
-	Rpcbind     string        `enum:"off,serve,register" default:"off" help:"How clients of NFS 3 find the lock manager, whose port no mount option can give: off (they mount with nolock; NFS 4 needs none), serve (answer port 111 at the NFS address, as root) or register (with this machine's rpcbind)."`
+	Rpcbind     string        `enum:"off,serve,register" default:"off" help:"How clients of NFS 3 find the lock manager: off (they mount with nolock; NFS 4 needs none), serve (answer port 111 at the NFS address, as root) or register (with this machine's rpcbind)."`
 	ManageGIDs  bool          `name:"manage-gids" env:"BFSD_MANAGE_GIDS" help:"Look up each user's groups on this machine, in place of the 16 that a call can name."`
 	ACL4        string        `name:"nfs4-acl" env:"BFSD_NFS4_ACL" enum:"auto,on,off" default:"auto" help:"Whether nfs4_getfacl and nfs4_setfacl work: on, off, or auto (on, unless the cluster was made before bfsd had ACLs). ACLs are enforced either way. With on, some versions of cp -p fail to a local disk."`
 

@@ -22,15 +22,13 @@ type setAsideCmd struct {
 	Dir    string `xor:"what" placeholder:"DIR" nonempty:"" help:"The data directory of a stopped replica."`
 	Mirror string `xor:"what,undo" placeholder:"DIR" nonempty:"" help:"Instead of --dir: the directory of a stopped mirror."`
 	Keep   string `xor:"keep" placeholder:"FILE" nonempty:"" help:"Change nothing if the data belong to the cluster of this cluster.toml, so that a restore can be repeated."`
-	Undo   bool   `xor:"undo,keep" help:"Take the old store back, unless the replica has voted without it."`
+	Undo   bool   `xor:"undo,keep" help:"Take the old store back, and set a newer one aside, unless the replica has voted without it."`
 }
 
 func (setAsideCmd) Help() string {
-	return `Renames a replica's store to store.old-N, or moves a mirror to DIR/mirror.old-N. The data stay on their disk, also behind a mount point or a symbolic link, until you delete them. Keys stay in place. Root acts as the owner of DIR. Repeat an interrupted command.
+	return `Renames a replica's store to store.old-N, or moves a mirror to DIR/mirror.old-N, until you delete it. Keys stay in place. Root acts as the owner of DIR. Repeat an interrupted command.
 
-At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work. With two of four stores set aside, the file system is unavailable.
-
---undo cures that: it takes back the store with which the replica last voted, and sets a newer one aside. Never put a store back by hand. bfsd backup create --stopped reads an old store, given as --dir.`
+At its next start the replica fetches everything from the others. Unless you restore a backup, do this to one replica at a time, while all others work: with two of four stores set aside, the file system is unavailable. Never put a store back by hand; use --undo. See docs/recovery.md.`
 }
 
 func (c setAsideCmd) Run(p *process) (err error) {

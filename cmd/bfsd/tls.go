@@ -41,7 +41,7 @@ type tlsEnableCmd struct {
 }
 
 func (tlsEnableCmd) Help() string {
-	return `The first run makes the cluster's certificate authority (CA), in the directory authority beside the operator's key, and encrypts it like that key. Each run writes a new key and certificate to the directory tls beside the front end's key. Earlier names and other CAs stay. A front end takes the files without a restart.
+	return `Writes a new key and certificate to the directory tls beside the front end's key, where it takes them without a restart. The first run also makes the cluster's certificate authority (CA), in the directory authority beside the operator's key, and encrypts it like that key.
 
 A client that mounts by TLS trusts that one front end. A gateway on its own machine is safer. See docs/tls.md.`
 }

@@ -20,15 +20,16 @@ import (
 
 type topCmd struct {
 	configFlag
-	JSON     bool          `name:"json" help:"Print one JSON object instead of a table."`
+	JSON     bool          `name:"json" help:"Print the result as one JSON object."`
 	Watch    bool          `help:"Refresh until Ctrl-C, also without a terminal: one table each time (with --json: one object on a line)."`
 	Interval time.Duration `default:"1s" placeholder:"TIME" help:"How often to refresh (${default})."`
 	Timeout  time.Duration `default:"2s" help:"How long to wait for a replica's answer."`
 }
 
 func (topCmd) Help() string {
-	return `Shows the calls and bytes a second that have reached the replicas in the last five seconds, the busiest client host first. Reads from a cache do not count; a server-side copy counts as written. The machine - stands for a front end's own calls, a command or a Go program. It refreshes on a terminal until Ctrl-C, and otherwise prints once, unless --watch is given.
-It asks the status addresses, and needs no key. f faulty replicas can neither hide a client host nor accuse one. Exit code 4: fewer than 2f+1 replicas give their counts. While it refreshes, it waits for them instead.`
+	return `Shows the calls and bytes a second that have reached the replicas in the last five seconds, by client host. Reads from a cache do not count; a server-side copy counts as written. The machine - stands for a front end's own calls, a command or a Go program. The command needs no key. It refreshes on a terminal, and otherwise prints once.
+
+Exit code 4: fewer than 2f+1 replicas give their counts. While it refreshes, it waits for them instead.`
 }
 
 func (c topCmd) Run(p *process) error {

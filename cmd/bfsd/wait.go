@@ -15,8 +15,9 @@ type waitCmd struct {
 }
 
 func (waitCmd) Help() string {
-	return `For scripts that restart replicas one at a time: returns when it is safe to restart the next. Then each of the replicas is up, is connected to a quorum, votes, replies to clients, is not known to lie, and has committed everything that the cluster had when the command began; and 2f+1 replicas are in the same active view of the newest epoch. With --id, a fault of another replica only causes a warning.
-Exit code 0: all of that holds; 1: it took longer than --timeout, or the cluster is too old for a rolling upgrade, and the message says what is missing.`
+	return `Returns when it is safe to restart the next replica: each one votes, replies to clients, is not known to lie, and has everything that the cluster had when the command began. With --id, a fault of another replica only causes a warning.
+
+Exit code 0: all of that holds; 1: --timeout has passed, or the cluster is too old for a rolling upgrade.`
 }
 
 func (c waitCmd) Run(p *process) error {
