@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 
+	"bfsd/bench/internal/result"
 	"bfsd/internal/admin/bench/compare"
 	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
@@ -37,7 +38,7 @@ func (s *summary) printBrief(w io.Writer, kind workload.Kind) error {
 	for _, t := range s.Targets {
 		found, err := findTarget(t.Target)
 		if err != nil || t.Failed > 0 || t.Fault != faultNone || t.Machines > 0 || s.Neighbour {
-			return s.print(w) // only the long form has failed runs, faults, twins and further machines
+			return s.print(w) // only the long form has failed runs, faults, variants, twins and further machines
 		}
 		columns = append(columns, compare.Column{Name: names[found.name], Phases: t.Phases, Rates: t.Rates, Total: t.Total, SyncsPerChange: t.SyncsPerChange})
 	}
@@ -45,8 +46,14 @@ func (s *summary) printBrief(w io.Writer, kind workload.Kind) error {
 		return nil
 	}
 	version := map[string]string{clientKernel: "4.2", clientLibrary: "3"}[s.Client]
-	fmt.Fprintln(w)
-	s.printNotes(w)
 	fmt.Fprintf(w, "\nWorkload %s, %d files, NFS %s, durability %s, %d replicas\n\n", s.Workload, s.Files, version, s.Durability, s.Targets[0].Replicas)
-	return compare.Print(w, kind, columns)
+	if err := compare.Print(w, kind, columns); err != nil {
+		return err
+	}
+	fmt.Fprintln(w)
+	if columns[0].SyncsPerChange > 0 {
+		fmt.Fprint(w, compare.Wrap(result.SyncsMeaning))
+	}
+	s.printNotes(w)
+	return nil
 }

@@ -179,7 +179,7 @@ func (b *benchmark) observe(ctx context.Context, t trial, run int, turns *turns)
 		Date: time.Now().UTC().Truncate(time.Second), Network: b.options.Network, Latency: optional(b.options.Latency), Flush: optional(b.options.Flush),
 		Run: run, Workload: b.workload.Name, Target: t.target.label(), Fault: t.fault.name, Client: b.options.Client,
 		Scale: b.options.Scale, Warm: b.options.Warm, Seed: b.options.Seed, Durability: t.target.promises(b.options), Compiler: b.workload.Compiler.Name, Load: measure.LoadAverage(), Machine: b.machine,
-		Machines: t.machines, Neighbour: t.neighbour,
+		Machines: t.machines, Neighbour: t.neighbour, Off: string(t.target.off),
 	}
 	if t.target.name == targetBFS {
 		o.Replicas = b.options.Replicas

@@ -34,10 +34,14 @@ func startBfsd(ctx context.Context, b *benchmark, s *server, t trial) (err error
 			s.Env = append(s.Env, "BFSD_NETNS=/proc/self/ns/net")
 		}
 		if b.apart != nil {
-			if err := b.apart.startReplicas(ctx, b, s); err != nil {
+			if err := b.apart.startReplicas(ctx, b, s, t.target.off); err != nil {
 				return err
 			}
 			args = []string{"gateway", "--config", s.Config(), "--key", filepath.Join(s.Dir, "gateway-100", "key"), "--nfs", s.address(s.port), "--status", s.status}
+		} else if len(b.options.Switches) > 0 {
+			if err := s.initForUp(ctx, &b.options, t.target.off); err != nil {
+				return err
+			}
 		}
 	case targetGoNFS:
 		args = append(args, "--frontend", "go-nfs")

@@ -16,7 +16,7 @@ import (
 
 // faultNone is normal operation. An option sets the delay of slowPrimary.
 const (
-	faultNone   = "none"
+	faultNone   = result.NoFault
 	slowPrimary = "slow-primary"
 )
 

@@ -35,10 +35,6 @@ var comparedCounts = []struct {
 
 // checkMaxGrowth refuses a limit that no result could exceed.
 func (o *options) checkMaxGrowth() error {
-	isBFS := func(name string) bool {
-		t, err := findTarget(name)
-		return err == nil && t.name == targetBFS
-	}
 	faulty := slices.ContainsFunc(o.Faults, func(name string) bool { return name != faultNone })
 	probed := o.Prober || o.Neighbour || o.Workload == workload.Cold
 	switch {

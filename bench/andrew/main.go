@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/bench/internal/switches"
 	"bfsd/internal/admin/bench/workload"
 	"bfsd/internal/test/kernelclient"
 )
@@ -30,6 +31,7 @@ type options struct {
 	Warm       int           `help:"Run the workload that many times before the measurement (${default}), and remove its files. A new process pays for its memory when it first uses it, in a virtual machine a multiple of a real one's price." default:"0" placeholder:"N"`
 	Durability string        `help:"Durability of bfs's acknowledged writes: memory (in the memory of a quorum), os (written, survives kill -9 of all), disk (synced, survives a power cut of all). Other targets have a fixed durability." enum:"memory,os,disk" default:"memory"`
 	Replicas   int           `help:"Replicas of bfs, 3f+1 (${default})." default:"4" placeholder:"N"`
+	Switches   []string      `help:"Also measure bfs with optimisations switched off, once for each entry: ${switches}. read_only is closest to the paper's BFS strict, and following to its BFS r/o lookup." placeholder:"LIST"`
 	Faults     []string      `help:"Faults of bfs during the workload, out of ${faults}, or all; other targets run without. With any fault but none, a prober writes during every run. Default: ${default}." default:"none" placeholder:"LIST"`
 	Slow       time.Duration `help:"Delay of the Byzantine primaries' proposals in slow-primary (${default}); 0: four fifths of the view-change timeout." default:"20ms"`
 	Probe      time.Duration `help:"Interval between the prober's writes (${default}); 0: no prober." default:"20ms"`
@@ -65,7 +67,7 @@ With the kernel client, the phase Make of andrew runs a compiler on the mount. W
 func main() {
 	kernelclient.Agent(guestHandlers()) // never returns in the kernel client
 	var o options
-	kong.Parse(&o, kong.Name("andrew"), kong.Description(description), kong.Vars{"faults": strings.Join(faultNames(), ", "), "targets": targetHelp()})
+	kong.Parse(&o, kong.Name("andrew"), kong.Description(description), kong.Vars{"faults": strings.Join(faultNames(), ", "), "targets": targetHelp(), "switches": switches.Help})
 	launch.Main("andrew", func(ctx context.Context) error { return runBenchmark(ctx, o, os.Stdout, os.Stderr) })
 }
 
@@ -129,7 +131,7 @@ func (o *options) check() ([]workload.Phase, error) {
 			return nil, fmt.Errorf("target %s is a mount already, and is measured with --client kernel", target)
 		}
 	}
-	if err := errors.Join(o.checkNetwork(), o.checkFlush(), o.checkMachines(), o.checkOld(), o.checkMaxLoss(), o.checkMaxGrowth()); err != nil {
+	if err := errors.Join(o.checkNetwork(), o.checkFlush(), o.checkMachines(), o.checkOld(), o.checkMaxLoss(), o.checkMaxGrowth(), o.checkSwitches()); err != nil {
 		return nil, err
 	}
 	kind, err := workload.KindOf(o.Workload)

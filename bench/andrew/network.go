@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/bench/internal/switches"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/test/kernelclient"
 	"bfsd/internal/test/netlab"
@@ -52,14 +53,12 @@ func newApart(ctx context.Context, n *kernelclient.Network, o options) (*apart, 
 }
 
 // startReplicas starts a replica on each host.
-func (a *apart) startReplicas(ctx context.Context, b *benchmark, s *server) (err error) {
+func (a *apart) startReplicas(ctx context.Context, b *benchmark, s *server, off switches.Off) error {
 	var addresses []string
 	for _, h := range a.hosts {
 		addresses = append(addresses, h.Address.String())
 	}
-	if !s.again {
-		err = s.Run(ctx, "init", "--dir", s.Dir, "--durability", b.options.Durability, "--hosts", strings.Join(addresses, ","))
-	}
+	err := s.initCluster(ctx, &b.options, off, "--hosts", strings.Join(addresses, ","))
 	s.Env = append(goruntime.Environ(len(a.hosts)+1), s.Env...) // the hosts share this machine's cores
 	for i := 0; i < len(a.hosts) && err == nil; i++ {
 		cmd := a.hosts[i].Command(ctx, s.Binary, "replica", "--config", s.Config(), "--id", strconv.Itoa(i))

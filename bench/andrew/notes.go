@@ -50,7 +50,7 @@ func (b *benchmark) notes(kernel string) (notes []string) {
 	note(someSync && !realDisk && o.Flush == 0, "%s is in memory, so syncs cost nothing: name a disk with --scratch (for make: SCRATCH=DIR).", o.dataDir())
 	note(b.uncounted != nil, "The servers' syncs were not counted: %v.", b.uncounted)
 	for _, t := range b.targets {
-		note(someSync && !t.syncs(o) && t.durability != durabilityUnknown, "%s does not sync, which flatters it.", t.label())
+		note(t.off == "" && someSync && !t.syncs(o) && t.durability != durabilityUnknown, "%s does not sync, which flatters it.", t.label())
 	}
 	return notes
 }

@@ -13,6 +13,7 @@ type observation struct {
 	Run        int       `json:"run"` // from 1; targets are interleaved
 	Workload   string    `json:"workload"`
 	Target     string    `json:"target"`
+	Off        string    `json:"switched_off,omitempty"` // optimisations, as --switches names them
 	Fault      string    `json:"fault"`
 	Client     string    `json:"client"`
 	Kernel     string    `json:"kernel,omitempty"`  // of the kernel client: "native", "uml" or "vm"

@@ -66,6 +66,7 @@ func summarize(observations []observation, baseline string) []targetSummary {
 		s := summarizeTarget(good)
 		s.Target, s.Fault, s.Replicas, s.Durability = k.target, k.fault, all[0].Replicas, all[0].Durability
 		s.Machines = k.machines
+		s.Off = all[0].Off
 		s.Runs, s.Failed = len(all), len(all)-len(good)
 		s.AgainstOld = againstOld(observations, k.target, k.fault, observation.times)
 		s.ProcessorAgainstOld = againstOld(observations, k.target, k.fault, observation.processorTimes)
@@ -123,6 +124,7 @@ func summarizeTarget(runs []observation) targetSummary {
 	if len(runs) > 0 && runs[0].Traffic != nil {
 		s.ReplicaCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.Calls), true })
 		s.WorkloadCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.WorkloadCalls), true })
+		s.ReadOnlyCalls = of(func(o observation) (float64, bool) { return float64(o.Traffic.ReadOnlyCalls), true })
 		s.ReplicaBytes = of(func(o observation) (float64, bool) { return float64(o.Traffic.Bytes), true })
 		s.Defences = map[defence.Kind]*measure.Statistic{}
 		for kind := range runs[0].Traffic.Defences {

@@ -1,41 +1,24 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 
+	"bfsd/bench/internal/paper"
 	"bfsd/bench/internal/result"
 	"bfsd/internal/admin/bench/compare"
 )
 
-// print writes a readable summary: a table of the targets, and one of the faults if there are any.
+// print writes a readable summary. Comparisons come first: with the old version, and with the
+// paper. Times, faults and counts follow.
 func (s *summary) print(w io.Writer) error {
 	s.printHead(w)
-	head := []string{""}
-	var normal []*targetSummary
-	for _, t := range s.Targets {
-		if t.Fault == faultNone {
-			head, normal = append(head, title(t)), append(normal, &t)
-		}
-	}
-	if len(normal) > 0 {
-		fmt.Fprintln(w)
-		if err := result.Print(w, head, (*result.Files)(s).Rows(normal)); err != nil {
-			return err
-		}
-	}
-	if len(normal) < len(s.Targets) {
-		if err := s.printFaults(w); err != nil {
-			return err
-		}
-	}
-	if err := s.printCounts(w); err != nil {
+	if err := errors.Join(s.printCounts(w), s.printAgainstOld(w), s.printTables(w)); err != nil {
 		return err
 	}
-	if err := s.printAgainstOld(w); err != nil {
-		return err
-	}
+	fmt.Fprintln(w)
 	s.printNotes(w)
 	for _, t := range s.Skipped {
 		fmt.Fprintf(w, "%s: skipped, %s\n", t.Target, t.Reason)
@@ -43,6 +26,31 @@ func (s *summary) print(w io.Writer) error {
 	for _, t := range s.Targets {
 		if t.Failed > 0 {
 			fmt.Fprintf(w, "%s: %d of %d runs FAILED and are not in the figures; see observations.jsonl\n", title(t), t.Failed, t.Runs)
+		}
+	}
+	return nil
+}
+
+func (s *summary) printTables(w io.Writer) error {
+	files := (*result.Files)(s)
+	head := []string{""}
+	var normal []*targetSummary
+	for _, t := range s.Targets {
+		if t.Fault == faultNone {
+			head = append(head, title(t))
+			normal = append(normal, &t)
+		}
+	}
+	tables := paper.Andrew(files)
+	if len(normal) > 0 {
+		tables = append(tables, files.Times(head, normal))
+	}
+	if len(normal) < len(s.Targets) {
+		tables = append(tables, s.faultTable())
+	}
+	for _, t := range append(tables, files.Counts(head, normal)) {
+		if err := t.Print(w); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -102,10 +110,6 @@ func (s *summary) printHead(w io.Writer) {
 			fmt.Fprintf(w, "\n%s: %s", t.Target, t.Version)
 		}
 	}
-	fmt.Fprint(w, "\nseconds: median (min–max)")
-	if s.Baseline != "" {
-		fmt.Fprintf(w, ", × is the ratio to %s", s.Baseline)
-	}
 	fmt.Fprint(w, "\n")
 }
 
@@ -121,21 +125,29 @@ func title(s targetSummary) string {
 	return name + result.MachinesSuffix(s.Machines)
 }
 
-func (s *summary) printFaults(w io.Writer) error {
-	fmt.Fprint(w, "\nbfs under faults; ×× is the ratio to its total without one\n\n")
+func (s *summary) faultTable() *result.Table {
 	var rows [][]string
 	for _, t := range s.Targets {
 		if t.Replicas == 0 || strings.HasSuffix(t.Target, oldSuffix) {
 			continue
+		}
+		name := t.Fault
+		if t.Off != "" {
+			name += "," + result.OffInfix + t.Off
 		}
 		toNormal := "-"
 		if t.ToNormal != nil {
 			toNormal = fmt.Sprintf("%.2f", *t.ToNormal)
 		}
 		rows = append(rows, []string{
-			t.Fault, t.Total.Cell("%.3f"), toNormal, t.LongestPause.Cell("%.3f"),
+			name, t.Total.Cell("%.3f"), toNormal, t.LongestPause.Cell("%.3f"),
 			t.ViewChanges.Cell("%.0f"), t.Recovered.Cell("%.2f"), fmt.Sprintf("%d of %d", t.Runs-t.Failed, t.Runs),
 		})
 	}
-	return result.Print(w, []string{"fault", "total", "××", "longest pause", "views", "back after", "verified"}, rows)
+	return &result.Table{
+		Caption: "bfs under faults, in seconds: median (min–max).",
+		Head:    []string{"fault", "total", "slowdown", "longest pause", "view changes", "back after", "verified"},
+		Rows:    rows,
+		Notes:   []string{result.FaultTerms},
+	}
 }

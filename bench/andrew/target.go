@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/result"
+	"bfsd/bench/internal/switches"
 )
 
 // Names of targets.
@@ -36,9 +37,10 @@ const (
 // target is a server to measure.
 type target struct {
 	name    string
-	version int  // of NFS: 4, or 0 for 3
-	minor   int  // of version 4
-	old     bool // it runs the version of bfsd that --old names
+	version int          // of NFS: 4, or 0 for 3
+	minor   int          // of version 4
+	old     bool         // it runs the version of bfsd that --old names
+	off     switches.Off // the optimisations that this variant of bfs lacks
 	about   string
 	// durability is that of an acknowledged write; "": as given by --durability.
 	durability string
@@ -78,11 +80,14 @@ var targets = []target{
 	},
 }
 
-// label is the target's name as given, or that of its twin.
+// label is the target's name as given, or that of its variant or twin.
 func (t target) label() string {
 	label := t.name
 	if t.version == 4 {
 		label += version4Suffix + strconv.Itoa(t.minor)
+	}
+	if t.off != "" {
+		label += result.OffInfix + string(t.off)
 	}
 	if t.old {
 		label += oldSuffix
@@ -92,6 +97,11 @@ func (t target) label() string {
 
 func (t target) isBfsd() bool {
 	return t.name == targetBFS || t.name == targetPlain || t.name == targetGoNFS
+}
+
+func isBFS(name string) bool {
+	t, err := findTarget(name)
+	return err == nil && t.name == targetBFS
 }
 
 func isPath(name string) bool { return strings.HasPrefix(name, targetPathPrefix) }
@@ -144,6 +154,10 @@ func (t target) syncs(o options) bool {
 
 // choose returns the targets to run, and those that cannot run here, with the reason.
 func (o options) choose() (chosen []target, left []result.Skipped, err error) {
+	offs, err := switches.Parse(o.Switches)
+	if err != nil {
+		return nil, nil, err
+	}
 	var reasons []error
 	for _, name := range o.Targets {
 		t, err := findTarget(name)
@@ -157,7 +171,7 @@ func (o options) choose() (chosen []target, left []result.Skipped, err error) {
 				continue
 			}
 		}
-		chosen = append(chosen, t)
+		chosen = append(chosen, t.variants(offs)...)
 	}
 	if len(chosen) == 0 {
 		return nil, nil, fmt.Errorf("none of the targets can run here: %w", errors.Join(reasons...))

@@ -19,7 +19,8 @@ type traffic struct {
 	Calls uint64 `json:"calls"` // of all gateways
 	Bytes uint64 `json:"bytes"` // of all front ends' messages in both directions, without TLS and TCP
 
-	WorkloadCalls uint64 `json:"workload_calls"` // Calls without those of the neighbour's gateway
+	WorkloadCalls uint64 `json:"workload_calls"`  // Calls without those of the neighbour's gateway
+	ReadOnlyCalls uint64 `json:"read_only_calls"` // those of Calls that were tried without ordering
 
 	Defences defence.Counts `json:"defences,omitempty"`
 }
@@ -29,6 +30,7 @@ func (t traffic) since(before traffic) *traffic {
 		Calls:         t.Calls - before.Calls,
 		Bytes:         t.Bytes - before.Bytes,
 		WorkloadCalls: t.WorkloadCalls - before.WorkloadCalls,
+		ReadOnlyCalls: t.ReadOnlyCalls - before.ReadOnlyCalls,
 		Defences:      t.Defences.Since(before.Defences),
 	}
 }
@@ -37,20 +39,24 @@ func (t traffic) since(before traffic) *traffic {
 // number of machines that run the workload.
 func (k *cluster) traffic(ctx context.Context, workers int) (t traffic, err error) {
 	t.Defences = defence.Counts{}
-	add := func(sum *uint64, address, name, label string) error {
+	// add reads a process's metrics once, for the defences and for each of the counters.
+	add := func(address, label string, sums map[string]*uint64) error {
 		page, err := k.metrics(ctx, address)
 		if err != nil {
 			return err
 		}
-		count, err := sumOf(page, name, label)
-		if err != nil {
-			return fmt.Errorf("%s: %w", address, err)
+		for name, sum := range sums {
+			count, err := sumOf(page, name, label)
+			if err != nil {
+				return fmt.Errorf("%s: %w", address, err)
+			}
+			*sum += count
 		}
-		*sum += count
 		return t.Defences.AddMetrics(page)
 	}
+	calls := map[string]*uint64{"bfsd_client_calls_started_total": &t.Calls, "bfsd_client_reads_total": &t.ReadOnlyCalls}
 	for i, gateway := range k.server.endpoints() {
-		if err := add(&t.Calls, gateway.status, "bfsd_client_calls_started_total", ""); err != nil {
+		if err := add(gateway.status, "", calls); err != nil {
 			return t, err
 		}
 		if i < workers {
@@ -58,7 +64,7 @@ func (k *cluster) traffic(ctx context.Context, workers int) (t traffic, err erro
 		}
 	}
 	for _, address := range k.status {
-		if err := add(&t.Bytes, address, "bfsd_link_bytes_total", `peer="clients"`); err != nil {
+		if err := add(address, `peer="clients"`, map[string]*uint64{"bfsd_link_bytes_total": &t.Bytes}); err != nil {
 			return t, err
 		}
 	}

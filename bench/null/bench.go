@@ -116,7 +116,7 @@ func (b *benchmark) step(ctx context.Context, run int, s *step) (ok bool, err er
 // describe fills an observation with the parameters of a measurement.
 func (b *benchmark) describe(run int, s *step, m *measurement) observation {
 	o := observation{
-		Run: run, Durability: string(s.setting.durability), Gateways: s.setting.gateways,
+		Run: run, Durability: string(s.setting.durability), Gateways: s.setting.gateways, Delay: s.setting.latency.Seconds(),
 		key: key{
 			Part: s.part, Target: targetGroup, Replicas: s.setting.replicas, Off: s.setting.off, Fault: faultNone,
 			Interval: s.setting.interval, StateMiB: s.setting.state >> 20, Mode: m.mode, Op: m.size.String(), Clients: m.clients,
@@ -171,6 +171,7 @@ func (g *group) measure(ctx context.Context, m *measurement, o *observation) err
 	if batches != uint64(o.Calls) { // batches and calls cannot be matched
 		o.AfterCheckpoint, o.Otherwise = nil, nil
 	}
+	o.ViewChangeTimeout = g.viewChangeTimeout.Seconds()
 	o.derive(batches)
 	o.Verified = true
 	return nil
@@ -183,7 +184,7 @@ func (s *setting) label() string {
 	}
 	text := fmt.Sprintf("%d replicas", s.replicas)
 	if s.off != "" {
-		text += " without " + about(s.off)
+		text += " without " + s.off.About()
 	}
 	if s.state > 0 {
 		text += fmt.Sprintf(", %d MiB, checkpoint every %d batches", s.state>>20, s.interval)

@@ -8,5 +8,6 @@
 // itself in another role (role.go).
 //
 // Start reading at main.go. plan.go lists the measurements in order, bench.go executes them, group.go starts a group's
-// processes, load.go makes and measures the calls, and summary.go and table.go report the results.
+// processes in the network of network.go, load.go makes and measures the calls, and summary.go and table.go report
+// the results.
 package main

@@ -4,19 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/rpc"
 	"net/rpc/jsonrpc"
 	"os"
-	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"bfsd/bench/internal/launch"
+	"bfsd/bench/internal/switches"
 	"bfsd/internal/base/goruntime"
 	"bfsd/internal/cluster/clusterdir"
-	"bfsd/internal/test/loopback"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
@@ -26,10 +24,11 @@ type setting struct {
 	replicas   int
 	durability config.Durability
 	gateways   int
-	off        string // the disabled optimisation; "" for none
-	interval   int    // batches between checkpoints; 0: the default
-	state      int64  // bytes of files in the state
+	off        switches.Off
+	interval   int   // batches between checkpoints; 0: the default
+	state      int64 // bytes of files in the state
 	warmup     time.Duration
+	latency    time.Duration // added to each packet's way
 }
 
 // group is a running group of replicas, or the unreplicated server, with the process of its clients.
@@ -39,6 +38,9 @@ type group struct {
 	servers []*rpc.Client // nil for a killed one
 	load    *rpc.Client
 	pids    []int
+	network network
+
+	viewChangeTimeout time.Duration // as its cluster.toml has it
 }
 
 // start makes a cluster in a new directory under scratch, starts its processes, and waits until all
@@ -48,6 +50,9 @@ func (g *group) start(ctx context.Context, scratch string) (err error) {
 		return fmt.Errorf("making a directory for a cluster: %w", err)
 	}
 	g.servers = make([]*rpc.Client, max(1, g.replicas))
+	if err := g.connect(ctx); err != nil {
+		return err
+	}
 	if err := g.makeCluster(); err != nil {
 		return err
 	}
@@ -57,7 +62,7 @@ func (g *group) start(ctx context.Context, scratch string) (err error) {
 		if g.plain() {
 			name = "the unreplicated server"
 		}
-		if g.servers[id], err = g.spawn(ctx, name); err != nil {
+		if g.servers[id], err = g.spawn(ctx, name, g.network.servers[id]); err != nil {
 			return err
 		}
 		opening.Go(func() error {
@@ -67,7 +72,7 @@ func (g *group) start(ctx context.Context, scratch string) (err error) {
 	if err := opening.Wait(); err != nil {
 		return err
 	}
-	if g.load, err = g.spawn(ctx, "the clients"); err != nil {
+	if g.load, err = g.spawn(ctx, "the clients", g.network.clients); err != nil {
 		return err
 	}
 	if err := call(ctx, g.load, "Connect", Spec{Config: g.Config(), Pids: g.pids[:len(g.servers)]}, nil); err != nil {
@@ -80,14 +85,10 @@ func (g *group) start(ctx context.Context, scratch string) (err error) {
 func (g *group) plain() bool { return g.replicas == 0 }
 
 func (g *group) makeCluster() error {
-	port, err := loopback.Ports(len(g.servers))
-	if err != nil {
-		return err
-	}
 	o := config.Options{Durability: g.durability, Limits: config.DefaultLimits()}
 	o.Limits.MaxBytes = max(o.Limits.MaxBytes, 2*uint64(g.state))
-	for id := range g.servers {
-		o.Replicas = append(o.Replicas, config.Addresses{Peer: net.JoinHostPort(loopback.Host(), strconv.Itoa(port+id))})
+	for _, peer := range g.network.peers {
+		o.Replicas = append(o.Replicas, config.Addresses{Peer: peer})
 	}
 	for i := range g.gateways {
 		o.Gateways = append(o.Gateways, fmt.Sprintf("clients-%d", i))
@@ -99,14 +100,15 @@ func (g *group) makeCluster() error {
 	if g.interval > 0 {
 		cluster.Tunables.CheckpointInterval = uint64(g.interval)
 	}
-	switchOff(&cluster.Optimisations, g.off)
+	g.off.Apply(&cluster.Optimisations)
+	g.viewChangeTimeout = cluster.Tunables.ViewChangeTimeout()
 	return clusterdir.Write(g.Dir, cluster, ids, nil, func() error { return nil })
 }
 
 // spawn starts this program as a role.
-func (g *group) spawn(ctx context.Context, name string) (*rpc.Client, error) {
+func (g *group) spawn(ctx context.Context, name string, onHost command) (*rpc.Client, error) {
 	self, err := os.Executable()
-	cmd := launch.Local(context.WithoutCancel(ctx), self)
+	cmd := onHost(context.WithoutCancel(ctx), self)
 	cmd.Env = append(goruntime.Environ(len(g.servers)+1), roleVariable+"="+name)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -173,5 +175,5 @@ func agreed(all []observe.Status, minView uint64) bool {
 	return true
 }
 
-// stop ends all processes and removes the directory.
-func (g *group) stop() error { return errors.Join(g.Stop(), os.RemoveAll(g.Dir)) }
+// stop ends all processes and their network, and removes the directory.
+func (g *group) stop() error { return errors.Join(g.Stop(), g.network.close(), os.RemoveAll(g.Dir)) }

@@ -13,7 +13,11 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"bfsd/bench/internal/launch"
+	"bfsd/bench/internal/switches"
 	"bfsd/internal/test/kit"
+	"bfsd/internal/test/netns"
+	"bfsd/internal/test/prereq"
 	"bfsd/internal/test/tier"
 	"bfsd/replica/config"
 )
@@ -34,7 +38,7 @@ func TestMain(m *testing.M) {
 func flags(t testing.TB, args ...string) options {
 	t.Helper()
 	var o options
-	parser, err := kong.New(&o)
+	parser, err := kong.New(&o, helpVariables)
 	kit.Must(t, err)
 	if _, err := parser.Parse(args); err != nil {
 		t.Fatal(err)
@@ -92,7 +96,7 @@ func TestAMeasurementWritesWhatItFound(t *testing.T) {
 			t.Errorf("entry %+v: %d runs, %d failed, p50 %+v; a baseline: %v", e.key, e.Runs, e.Failed, e.P50, isBase)
 		}
 	}
-	for _, want := range []string{"| 0/0 ordered | 1 |", "| unreplicated | n = 4 |", "| MACs, not signatures | ", "| everything | ", "**Checkpoints**", "TCP echo"} {
+	for _, want := range []string{"| 0/0 read-write | 1 |", "| unreplicated | n = 4 |", "| MACs, not signatures | ", "| everything | ", "**Checkpoints**", "TCP echo", "| ours: 0/0 |"} {
 		if !strings.Contains(tables.String(), want) {
 			t.Errorf("the tables lack %q:\n%s", want, &tables)
 		}
@@ -126,6 +130,9 @@ func TestAKilledPrimaryIsAPauseAndNotAFailure(t *testing.T) {
 		t.Fatal(err)
 	}
 	tunables := config.DefaultTunables()
+	if want := tunables.ViewChangeTimeout().Seconds(); o.ViewChangeTimeout != want {
+		t.Errorf("the view-change timeout is recorded as %g s, want %g", o.ViewChangeTimeout, want)
+	}
 	least := tunables.ViewChangeTimeout() / 10 // for so long the others hope that it returns
 	if pause := time.Duration(o.LongestPause * 1e9); !o.Verified || pause < least {
 		t.Errorf("with the primary killed the longest pause was %v, verified %v; nobody replaces it before %v", pause, o.Verified, least)
@@ -175,7 +182,7 @@ func TestAMeasurementThatFailsIsRecordedAsSuch(t *testing.T) {
 
 func TestARoleThatCannotStartSaysWhy(t *testing.T) {
 	var g group
-	c, err := g.spawn(t.Context(), "a role")
+	c, err := g.spawn(t.Context(), "a role", launch.Local)
 	kit.Must(t, err)
 	for _, method := range []string{"Serve", "Connect"} {
 		err := call(t.Context(), c, method, Spec{Config: filepath.Join(t.TempDir(), "none.toml")}, nil)
@@ -200,6 +207,7 @@ func TestFlagsThatCannotBeCarriedOutAreRefused(t *testing.T) {
 		"--gateways must":       {"--gateways", "0"},
 		"--runs":                {"--runs", "0"},
 		"--duration":            {"--duration", "0s"},
+		"--latency must":        {"--latency", "1s"},
 		"--outage":              {"--outage", "100ms"},
 		"--intervals 4":         {"--intervals", "4"},
 		"--state":               {"--state", "0"},
@@ -217,25 +225,31 @@ func TestFlagsThatCannotBeCarriedOutAreRefused(t *testing.T) {
 	}
 }
 
-func TestEverySwitchIsMeasured(t *testing.T) {
-	o := config.AllOptimisations()
-	switchOff(&o, "")
-	if o != config.AllOptimisations() {
-		t.Errorf("nothing switched off: %+v", o)
-	}
-	switchOff(&o, everything)
-	if o != (config.Optimisations{Following: true}) { // null operations have nothing to copy
-		t.Errorf("everything switched off, but on: %+v", o)
-	}
-	for _, s := range optimisations {
-		o := config.AllOptimisations()
-		switchOff(&o, s.name)
-		if *s.field(&o) {
-			t.Errorf("%s is still on", s.name)
-		}
-		*s.field(&o) = true
-		if o != config.AllOptimisations() {
-			t.Errorf("%s off switches another: %+v", s.name, o)
-		}
+// The paper's §5.1 counts message delays. A busy machine only adds to them.
+func TestAnOperationTakesItsMessageDelays(t *testing.T) {
+	tier.Long(t)
+	prereq.Kernel(t, netns.Available())
+	const delay = 20 * time.Millisecond
+	for _, test := range []struct {
+		replicas int
+		off      switches.Off
+		mode     string
+		delays   float64
+	}{
+		{0, "", modeOrdered, 2},
+		{4, "", modeOrdered, 4},
+		{4, "tentative+piggyback", modeOrdered, 5},
+		{4, switches.ReadOnly, modeReadOnly, 4},
+	} {
+		t.Run(fmt.Sprint(test), func(t *testing.T) {
+			g := start(t, setting{replicas: test.replicas, off: test.off, durability: config.Memory, gateways: 1, latency: delay})
+			var o observation
+			kit.Must(t, g.measure(t.Context(), &measurement{mode: test.mode, clients: 1, duration: 10 * delay}, &o))
+			got := o.Latency.P50 / delay.Seconds()
+			t.Logf("%.2f delays", got)
+			if got < test.delays {
+				t.Errorf("want %.0f delays at least", test.delays)
+			}
+		})
 	}
 }

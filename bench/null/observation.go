@@ -24,6 +24,9 @@ type observation struct {
 	key
 	Durability string `json:"durability"`
 	Gateways   int    `json:"gateways"`
+	// Delay is that of each packet, by --latency.
+	Delay             float64 `json:"packet_delay,omitempty"`
+	ViewChangeTimeout float64 `json:"view_change_timeout,omitempty"`
 	LoadReport
 	Throughput  float64 `json:"throughput"`              // operations per second
 	CPUPerOp    float64 `json:"cpu_per_op"`              // of all processes; 0 if not measured

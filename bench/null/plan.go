@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"bfsd/bench/internal/switches"
+	"bfsd/internal/test/netns"
 	"bfsd/replica/config"
 )
 
@@ -86,6 +88,7 @@ func (o *options) quicken() {
 func (o *options) check() error {
 	const runsMax, clientsMax, gatewaysMax, stateMax = 1000, 1024, 64, 1 << 14
 	tunables := config.DefaultTunables()
+	latencyMax := tunables.ViewChangeTimeout() / 8
 	switch {
 	case len(o.Ops) == 0 || len(o.SwitchOps) == 0 || len(o.Modes) == 0 || len(o.Clients) == 0 || len(o.Replicas) == 0 ||
 		len(o.Intervals) == 0 || len(o.StateMiB) == 0:
@@ -96,6 +99,8 @@ func (o *options) check() error {
 		return errors.New("--duration must be 1ms to 1h, --warmup up to 1h")
 	case o.Outage < tunables.ViewChangeTimeout() || o.Outage > time.Hour:
 		return fmt.Errorf("--outage must be %v, the view-change timeout, to 1h", tunables.ViewChangeTimeout())
+	case o.Latency < 0 || o.Latency > latencyMax:
+		return fmt.Errorf("--latency must be 0 to %v, well below the view-change timeout", latencyMax)
 	case o.Gateways < 1 || o.Gateways > gatewaysMax:
 		return fmt.Errorf("--gateways must be 1 to %d", gatewaysMax)
 	}
@@ -120,12 +125,17 @@ func (o *options) check() error {
 			return fmt.Errorf("--state %d: want 1 to %d MiB", mib, stateMax)
 		}
 	}
+	if o.Latency > 0 {
+		if err := netns.Available(); err != nil {
+			return fmt.Errorf("--latency: %w", err)
+		}
+	}
 	return nil
 }
 
 // base is the common setting of all parts.
 func (o *options) base(replicas int) setting {
-	return setting{replicas: replicas, durability: config.Durability(o.Durability), gateways: o.Gateways, warmup: o.Warmup}
+	return setting{replicas: replicas, durability: config.Durability(o.Durability), gateways: o.Gateways, warmup: o.Warmup, latency: o.Latency}
 }
 
 // planGroups measures every operation, mode and number of clients, on the unreplicated server and on each size of
@@ -141,16 +151,19 @@ func (o *options) planGroups() ([]step, error) {
 
 // planSwitches measures a group with all optimisations, then without each, with the fewest and the most clients.
 func (o *options) planSwitches() ([]step, error) {
-	names, err := parseSwitches(o.Switches)
+	offs, err := switches.Parse(o.Switches)
 	if err != nil {
 		return nil, err
+	}
+	if slices.Contains(o.Switches, switches.All) { // null operations have nothing to cache
+		offs = slices.DeleteFunc(offs, func(off switches.Off) bool { return off == switches.Following })
 	}
 	all, err := o.measurements(o.SwitchOps, o.fewestAndMost())
 	all = slices.DeleteFunc(all, func(m measurement) bool { return m.mode == modeReadOnly && m.size.args > 0 })
 	var steps []step
-	for _, name := range append([]string{""}, names...) {
+	for _, off := range append([]switches.Off{""}, offs...) {
 		s := o.base(o.Replicas[0])
-		s.off = name
+		s.off = off
 		steps = append(steps, step{partSwitches, s, all})
 	}
 	return steps, err

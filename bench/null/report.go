@@ -17,6 +17,12 @@ func (b *benchmark) report(out io.Writer) error {
 		Date: time.Now().UTC().Truncate(time.Second), Command: measure.Command("./bench/null"), Machine: b.machine, LoadBefore: b.load,
 		Durability: b.options.Durability, Gateways: b.options.Gateways, Seconds: b.options.Duration.Seconds(), Runs: b.options.Runs,
 	}
+	if b.options.Latency > 0 {
+		s.Latency = b.options.Latency.String()
+	}
+	for i := range b.record.All {
+		s.ViewChangeTimeout = max(s.ViewChangeTimeout, b.record.All[i].ViewChangeTimeout)
+	}
 	s.Entries, s.Echo = summarize(b.record.All)
 	s.Costs = checkpointCosts(s.Entries)
 	if err := measure.WriteSummary(b.options.Out, s); err != nil {

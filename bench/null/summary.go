@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"bfsd/bench/internal/result"
+	"bfsd/bench/internal/switches"
 	"bfsd/internal/admin/bench/measure"
 )
 
@@ -18,16 +19,16 @@ type figure struct {
 
 // key identifies a measurement by all its parameters.
 type key struct {
-	Part     string `json:"part"`
-	Target   string `json:"target"`
-	Replicas int    `json:"replicas"` // 0: not replicated
-	Off      string `json:"switched_off,omitempty"`
-	Fault    string `json:"fault"`
-	Interval int    `json:"checkpoint_interval,omitempty"`
-	StateMiB int64  `json:"state_mib"`
-	Mode     string `json:"mode"`
-	Op       string `json:"op"`
-	Clients  int    `json:"clients"`
+	Part     string       `json:"part"`
+	Target   string       `json:"target"`
+	Replicas int          `json:"replicas"` // 0: not replicated
+	Off      switches.Off `json:"switched_off,omitempty"`
+	Fault    string       `json:"fault"`
+	Interval int          `json:"checkpoint_interval,omitempty"`
+	StateMiB int64        `json:"state_mib"`
+	Mode     string       `json:"mode"`
+	Op       string       `json:"op"`
+	Clients  int          `json:"clients"`
 }
 
 // baseline is the measurement to compare with: the unreplicated server, all optimisations on, or the longest checkpoint
@@ -73,17 +74,19 @@ type beside struct {
 
 // summary is DIR/summary.json.
 type summary struct {
-	Date       time.Time          `json:"date"`
-	Command    []string           `json:"command"`
-	Machine    measure.Machine    `json:"machine"`
-	LoadBefore float64            `json:"load_before"` // the machine's load average before the first run
-	Durability string             `json:"durability"`
-	Gateways   int                `json:"gateways"`
-	Seconds    float64            `json:"seconds"` // of one measurement
-	Runs       int                `json:"runs"`
-	Echo       *measure.Statistic `json:"tcp_echo_p50,omitempty"`
-	Entries    []*entry           `json:"entries"`
-	Costs      []checkpointCost   `json:"checkpoint_costs,omitempty"`
+	Date              time.Time          `json:"date"`
+	Command           []string           `json:"command"`
+	Machine           measure.Machine    `json:"machine"`
+	LoadBefore        float64            `json:"load_before"` // the machine's load average before the first run
+	Durability        string             `json:"durability"`
+	Latency           string             `json:"latency,omitempty"`   // added to each packet's way
+	ViewChangeTimeout float64            `json:"view_change_timeout"` // seconds, of the measured clusters
+	Gateways          int                `json:"gateways"`
+	Seconds           float64            `json:"seconds"` // of one measurement
+	Runs              int                `json:"runs"`
+	Echo              *measure.Statistic `json:"tcp_echo_p50,omitempty"`
+	Entries           []*entry           `json:"entries"`
+	Costs             []checkpointCost   `json:"checkpoint_costs,omitempty"`
 }
 
 // checkpointCost is the processor time of one checkpoint on all replicas together: the median over the runs, from the

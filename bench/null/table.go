@@ -7,34 +7,70 @@ import (
 	"strconv"
 	"strings"
 
+	"bfsd/bench/internal/paper"
 	"bfsd/bench/internal/result"
+	"bfsd/bench/internal/switches"
 )
 
-// tables writes all results as Markdown.
-func (s *summary) tables(w io.Writer) {
-	fmt.Fprintf(w, "Measured %s with `%s`", s.Date.Format("2006-01-02 15:04"), strings.Join(s.Command, " "))
+// conditions says how the figures were measured, and explains their terms.
+func (s *summary) conditions(w io.Writer) {
+	for _, terms := range result.NullTerms {
+		fmt.Fprintf(w, "\n%s\n", terms)
+	}
+	fmt.Fprintf(w, "\nMeasured %s with `%s`", s.Date.Format("2006-01-02 15:04"), strings.Join(s.Command, " "))
 	if s.Machine.Commit != "" {
 		fmt.Fprintf(w, " at commit %s", s.Machine.Commit)
 	}
 	fmt.Fprintf(w, ".\n%s, %d cores, %d MB, %s, %s; load average before: %.2f. ", s.Machine.CPU, s.Machine.Cores, s.Machine.MemoryMB, s.Machine.System, s.Machine.Go, s.LoadBefore)
 	fmt.Fprintf(w, "Durability %s; medians of %d interleaved runs of %.3g s each (smallest–largest).\n", s.Durability, s.Runs, s.Seconds)
+	if s.Latency != "" {
+		fmt.Fprintf(w, "Each packet was delayed by %s, except those of the echo. The CPU time for that is not counted.\n", s.Latency)
+	}
 	if s.Echo != nil {
 		fmt.Fprintf(w, "For scale: a TCP echo of %d bytes between two goroutines took %.1f µs (%.1f–%.1f) in the same runs.\n", echoBytes, s.Echo.Median*1e6, s.Echo.Min*1e6, s.Echo.Max*1e6)
 	}
+}
+
+// tables writes all results as Markdown, the comparison with the paper first.
+func (s *summary) tables(w io.Writer) {
 	show := func(part string, table func(io.Writer, []*entry)) {
 		if entries := result.Where(s.Entries, func(e *entry) bool { return e.Part == part }); len(entries) > 0 {
 			table(w, entries)
 		}
 	}
+	show(partGroups, paperTable)
 	show(partGroups, groupTables)
 	show(partSwitches, switchTables)
-	show(partViewChange, viewChangeTable)
+	show(partViewChange, s.viewChangeTable)
 	show(partCheckpoint, s.checkpointTable)
+	s.conditions(w)
 	for _, e := range s.Entries {
 		if e.Failed > 0 {
 			fmt.Fprintf(w, "\n%d of %d runs of %+v FAILED and are not in the figures.\n", e.Failed, e.Runs, e.key)
 		}
 	}
+}
+
+// paperTable writes the paper's table 1 beside ours, if any of its operations was measured.
+func paperTable(w io.Writer, entries []*entry) {
+	var ours []paper.NullLatency
+	for _, e := range entries {
+		if e.P50 != nil {
+			ours = append(ours, paper.NullLatency{
+				Op: e.Op, ReadOnly: e.Mode == modeReadOnly, Replicas: e.Replicas, Clients: e.Clients, Seconds: &e.P50.Statistic,
+			})
+		}
+	}
+	t := paper.Null(ours)
+	if t == nil {
+		return
+	}
+	fmt.Fprintf(w, "\n%s\n\n", t.Caption)
+	header(w, t.Head)
+	for _, row := range t.Rows {
+		line(w, row)
+	}
+	fmt.Fprintf(w, "\n%s\n", strings.Join(t.Notes, " "))
 }
 
 // groupTables compares groups of several sizes with the unreplicated server: latency with the fewest clients,
@@ -68,7 +104,7 @@ func groupTables(w io.Writer, entries []*entry) {
 		return fmt.Sprintf("%s, %.0f, %.0f", e.P50.cell(1e6), e.P99.Median*1e6, e.P999.Median*1e6)
 	})
 	table("Throughput", "operations per second", clients, func(e *entry) string { return e.Throughput.cell(1) })
-	table("Processor time of one operation, all processes", "µs", clients[len(clients)-1:], func(e *entry) string { return e.CPUPerOp.cell(1e6) })
+	table("CPU time of one operation, all processes", "µs", clients[len(clients)-1:], func(e *entry) string { return e.CPUPerOp.cell(1e6) })
 }
 
 func groupName(replicas int) string {
@@ -82,12 +118,12 @@ func groupName(replicas int) string {
 func switchTables(w io.Writer, entries []*entry) {
 	clients := result.Distinct(entries, func(e *entry) int { return e.Clients })
 	few, many := clients[0], clients[len(clients)-1]
-	offs := result.Distinct(entries, func(e *entry) string { return e.Off })
+	offs := result.Distinct(entries, func(e *entry) switches.Off { return e.Off })
 	for _, row := range result.Distinct(entries, (*entry).workload) {
 		fmt.Fprintf(w, "\n**Each optimisation off: %s**, n = %d; × is the ratio to all on in the same run (smallest–largest)\n\n", row, entries[0].Replicas)
 		header(w, []string{
 			"off", "p50 µs, " + plural(few), "operations per second, " + plural(many),
-			"µs of processor for each, " + plural(many), "operations in a batch, " + plural(many),
+			"CPU µs per operation, " + plural(many), "operations per batch, " + plural(many),
 		})
 		for _, off := range offs {
 			at := func(clients int) *entry {
@@ -97,15 +133,16 @@ func switchTables(w io.Writer, entries []*entry) {
 			if a == nil || b == nil {
 				continue
 			}
-			name := cmp.Or(about(off), "nothing")
+			name := cmp.Or(off.About(), "nothing")
 			line(w, []string{name, a.P50.cell(1e6), b.Throughput.cell(1), b.CPUPerOp.cell(1e6), b.OpsPerBatch.plain(1, "%.1f")})
 		}
 	}
 }
 
 // viewChangeTable shows the outages after the primary was killed.
-func viewChangeTable(w io.Writer, entries []*entry) {
-	fmt.Fprint(w, "\n**The primary killed (kill -9) under load**: the longest time in which no operation of any client ended; the view-change timeout is 0.5 s\n\n")
+func (s *summary) viewChangeTable(w io.Writer, entries []*entry) {
+	fmt.Fprintf(w, "\n**The primary killed (kill -9) under load**: the longest time in which no operation of any client ended. "+
+		"The view-change timeout is %g s, but closed connections reveal a crash sooner\n\n", s.ViewChangeTimeout)
 	header(w, []string{"group", "clients", "longest pause, s"})
 	for _, e := range entries {
 		line(w, []string{groupName(e.Replicas), strconv.Itoa(e.Clients), e.LongestPause.plain(1, "%.3f")})
@@ -115,7 +152,7 @@ func viewChangeTable(w io.Writer, entries []*entry) {
 // checkpointTable shows the cost of checkpoints.
 func (s *summary) checkpointTable(w io.Writer, entries []*entry) {
 	fmt.Fprintf(w, "\n**Checkpoints**, n = %d, random pages of the state overwritten; × is the ratio to the longest interval in the same run\n\n", entries[0].Replicas)
-	header(w, []string{"state", "batches between checkpoints", "clients", "p50 µs", "p99.9 µs", "longest µs", "operations per second", "µs of processor for each"})
+	header(w, []string{"state", "batches between checkpoints", "clients", "p50 µs", "p99.9 µs", "longest µs", "operations per second", "CPU µs per operation"})
 	for _, e := range entries {
 		line(w, []string{
 			fmt.Sprintf("%d MiB", e.StateMiB), strconv.Itoa(e.Interval), strconv.Itoa(e.Clients), e.P50.cell(1e6), e.P999.plain(1e6, "%.0f"),
@@ -134,7 +171,7 @@ func (s *summary) checkpointTable(w io.Writer, entries []*entry) {
 	}
 	for _, c := range s.Costs {
 		if c.CPU != nil {
-			fmt.Fprintf(w, "\nOne checkpoint of a state of %d MiB, on all replicas together: %.2f ms of processor time (%.2f–%.2f), less what a longer interval saves by overwriting the same page twice.\n",
+			fmt.Fprintf(w, "\nOne checkpoint of a state of %d MiB, on all replicas together: %.2f ms of CPU time (%.2f–%.2f), less what a longer interval saves by overwriting the same page twice.\n",
 				c.StateMiB, c.CPU.Median*1e3, c.CPU.Min*1e3, c.CPU.Max*1e3)
 		}
 	}
@@ -145,7 +182,7 @@ func (e *entry) workload() string {
 	if e.Mode == modeReadOnly {
 		return e.Op + " read-only"
 	}
-	return e.Op + " ordered"
+	return e.Op + " read-write"
 }
 
 // cell formats a figure with its ratio: median ×ratio (smallest–largest).

@@ -5,11 +5,12 @@ import (
 	"slices"
 	"strings"
 
+	"bfsd/bench/internal/paper"
 	"bfsd/bench/internal/result"
 	"bfsd/internal/admin/bench/measure"
 )
 
-const noFault = "none"
+const noFault = result.NoFault
 
 // normal returns the targets without a fault.
 func (s *andrewSummary) normal() []*andrewTarget {
@@ -61,30 +62,39 @@ func andrewSection(m *measurement) *section {
 	s := m.andrew
 	sec := newSection(m, s.title())
 	sec.Facts = append(sec.Facts, s.facts()...)
+	files := (*result.Files)(s)
+	head := []string{""}
+	for _, target := range s.normal() {
+		head = append(head, target.Name()+failuresOf(target))
+	}
+	sec.add(paper.Andrew(files)...)
 	if len(s.normal()) > 0 {
-		sec.add(s.targetTable())
+		sec.add(files.Times(head, s.normal()))
 	}
 	sec.note(s.notes())
 	if len(s.machineCounts()) > 1 {
 		s.drawMachines(sec, m.dir)
-		return sec
+	} else {
+		s.showPhasesAndFaults(sec, m.dir)
 	}
+	sec.add(files.Counts(head, s.normal()))
+	return sec
+}
+
+// showPhasesAndFaults adds plots whose names begin with dir, and the tables of faults.
+func (s *andrewSummary) showPhasesAndFaults(sec *section, dir string) {
 	base := s.baseline()
 	if base != nil {
-		sec.draw(m.dir+"-phases", s.phaseChart(base))
+		sec.draw(dir+"-phases", s.phaseChart(base))
 	}
-	s.drawRates(sec, m.dir)
+	s.drawRates(sec, dir)
 	for i, target := range s.faulted() {
-		name := m.dir
+		name := dir
 		if i > 0 {
 			name += fmt.Sprintf("-%d", i+1)
 		}
 		s.showFaults(sec, name, target)
 	}
-	if s.Workload == "andrew" && base != nil && base.Replicas == 0 {
-		sec.add(paperTable(s, base))
-	}
-	return sec
 }
 
 func (s *andrewSummary) client() string {
@@ -125,21 +135,6 @@ func (s *andrewSummary) facts() []fact {
 	return list
 }
 
-// targetTable compares the targets without faults.
-func (s *andrewSummary) targetTable() *table {
-	caption := "Seconds: median (min–max) of interleaved runs"
-	if s.Baseline != "" {
-		caption += "; × is the ratio to " + s.Baseline
-	}
-	t := &table{Caption: caption + ". Every run was verified.", Head: []string{""}}
-	targets := s.normal()
-	for _, target := range targets {
-		t.Head = append(t.Head, nameOf(target)+failuresOf(target))
-	}
-	t.Rows = (*result.Files)(s).Rows(targets)
-	return t
-}
-
 // phaseChart compares the duration of each phase with the baseline's.
 func (s *andrewSummary) phaseChart(base *andrewTarget) barChart {
 	c := barChart{
@@ -150,7 +145,7 @@ func (s *andrewSummary) phaseChart(base *andrewTarget) barChart {
 		if t == base {
 			continue
 		}
-		row := series{name: nameOf(t)}
+		row := series{name: t.Name()}
 		for _, p := range s.phases() {
 			row.values = append(row.values, relative(t.Phases[p], base.Phases[p]))
 		}
@@ -177,7 +172,7 @@ func (s *andrewSummary) drawRates(sec *section, dir string) {
 		phases := slices.DeleteFunc(s.phases(), func(p string) bool { return s.Units[p] != u })
 		c := barChart{title: fmt.Sprintf("%s, %s client, scale %d (median, range)", s.Workload, s.client(), s.Scale), unit: u, groups: phases}
 		for _, t := range s.normal() {
-			row := series{name: nameOf(t)}
+			row := series{name: t.Name()}
 			for _, p := range phases {
 				row.values = append(row.values, t.Rates[p])
 			}
@@ -214,9 +209,9 @@ func faultOf(t *andrewTarget) string {
 
 func (s *andrewSummary) faultTable(runs []*andrewTarget) *table {
 	t := &table{
-		Caption: runs[0].Target + " under faults. The slowdown is the ratio of the total to that without a fault. The longest pause is that of one operation of the " +
-			"workload or of one write of a prober that writes all the time. After every run all files were compared with what was written, and the states of all correct replicas with each other.",
-		Head: []string{"fault", "what is wrong"},
+		Caption: runs[0].Target + " under faults, in seconds: median (min–max).",
+		Notes:   []string{result.FaultTerms},
+		Head:    []string{"fault", "what is wrong"},
 	}
 	t.Head = append(t.Head, s.phases()...)
 	t.Head = append(t.Head, "total", "slowdown", "longest pause", "view changes", "replica back after", "runs verified")
@@ -227,12 +222,10 @@ func (s *andrewSummary) faultTable(runs []*andrewTarget) *table {
 		}
 		toNormal := "–"
 		if target.ToNormal != nil {
-			toNormal = ratio(*target.ToNormal)
+			toNormal = result.Ratio(*target.ToNormal)
 		}
 		t.Rows = append(t.Rows, append(row, target.Total.Cell("%.2f"), toNormal, target.LongestPause.Cell("%.3f"), target.ViewChanges.Cell("%.0f"),
 			target.Recovered.Cell("%.2f"), fmt.Sprintf("%d of %d", target.Runs-target.Failed, target.Runs)))
 	}
 	return t
 }
-
-func ratio(v float64) string { return fmt.Sprintf("×%.2f", v) }

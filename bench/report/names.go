@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"bfsd/bench/internal/result"
+	"bfsd/bench/internal/switches"
 )
 
 // serverNames are the names of bench/andrew's servers for readers who do not know that program.
@@ -40,19 +41,11 @@ func serverOf(t *andrewTarget) (name, version string) {
 	if dir, ok := strings.CutPrefix(t.Target, "path:"); ok {
 		return dir, ""
 	}
-	if match := versionSuffix.FindStringSubmatch(t.Target); match != nil {
-		return strings.Replace(t.Target, match[0], "", 1), match[1]
+	name = strings.Replace(t.Target, result.OffInfix+t.Off, "", 1)
+	if match := versionSuffix.FindStringSubmatch(name); match != nil {
+		return strings.Replace(name, match[0], "", 1), match[1]
 	}
-	return t.Target, "3"
-}
-
-// nameOf labels a target in tables, with the name that the command line has.
-func nameOf(t *andrewTarget) string {
-	details := t.Durability
-	if t.Replicas > 0 {
-		details = fmt.Sprintf("%d replicas, %s", t.Replicas, t.Durability)
-	}
-	return t.Target + " (" + details + ")" + result.MachinesSuffix(t.Machines)
+	return name, "3"
 }
 
 // readableName labels a target in a chart that stands alone. It adds what s.conditions leaves open.
@@ -61,6 +54,9 @@ func (s *andrewSummary) readableName(t *andrewTarget) string {
 	name := cmp.Or(serverNames[server], server)
 	if t.Replicas > 0 {
 		name += fmt.Sprintf(", %d replicas", t.Replicas)
+	}
+	if t.Off != "" {
+		name += "," + result.OffInfix + switches.Off(t.Off).About()
 	}
 	if version != "" && len(s.versions()) > 1 {
 		name += ", NFS " + version

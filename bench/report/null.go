@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 
 	"gonum.org/v1/plot/plotter"
 
+	"bfsd/bench/internal/paper"
 	"bfsd/bench/internal/result"
 	"bfsd/internal/admin/bench/measure"
 )
@@ -21,6 +23,14 @@ func nullSection(m *measurement) *section {
 	if s.Echo != nil {
 		sec.Facts = append(sec.Facts, fact{"TCP echo on this machine, p50", s.Echo.Cell("%.6f") + " s"})
 	}
+	if s.Latency != "" {
+		sec.Facts = append(sec.Facts, fact{"Delay of each packet", s.Latency})
+	}
+	if s.ViewChangeTimeout > 0 {
+		sec.Facts = append(sec.Facts, fact{"View-change timeout", fmt.Sprintf("%g s", s.ViewChangeTimeout)})
+	}
+	sec.add(s.paperTable())
+	sec.note(result.NullTerms)
 	for _, part := range result.Distinct(s.Entries, func(e nullEntry) string { return e.Part }) {
 		sec.add(s.table(part))
 	}
@@ -28,6 +38,24 @@ func nullSection(m *measurement) *section {
 		sec.draw(m.dir+"-throughput-"+mode, s.throughputChart(mode))
 	}
 	return sec
+}
+
+func (s *nullSummary) paperTable() *table {
+	var ours []paper.NullLatency
+	for _, e := range s.Entries {
+		if e.Part == "groups" {
+			ours = append(ours, paper.NullLatency{Op: e.Op, ReadOnly: e.Mode == "ro", Replicas: e.Replicas, Clients: e.Clients, Seconds: e.P50})
+		}
+	}
+	return paper.Null(ours)
+}
+
+// nullCaptions says what each part of bench/null compares.
+var nullCaptions = map[string]string{
+	"groups":      "The cost of replication. × is the ratio to the unreplicated server in the same run.",
+	"switches":    "Optimisations switched off. × is the ratio to all on in the same run.",
+	"view-change": "The primary killed under load.",
+	"checkpoint":  "The cost of checkpoints. × is the ratio to the longest interval in the same run.",
 }
 
 func (e *nullEntry) name() string {
@@ -38,13 +66,17 @@ func (e *nullEntry) name() string {
 	if e.Off != "" {
 		name += ", without " + e.Off
 	}
+	if e.Interval > 0 {
+		name += fmt.Sprintf(", %d MiB of state, a checkpoint every %d batches", e.StateMiB, e.Interval)
+	}
 	return name
 }
 
 func (s *nullSummary) table(part string) *table {
 	t := &table{
-		Caption: "Part " + part + ". Microseconds and operations per second: median (min–max) of the runs, × the ratio to the part's baseline in the same run.",
-		Head:    []string{"what", "operation", "clients", "p50 µs", "p99 µs", "p99.9 µs", "operations/s", "runs"},
+		Caption: cmp.Or(nullCaptions[part], part) + " Figures are the median (min–max) of the runs. " +
+			"The longest pause is the longest time in which no call of any client ended.",
+		Head: []string{"what", "operation", "clients", "p50 µs", "p99 µs", "p99.9 µs", "operations/s", "longest pause µs", "runs"},
 	}
 	for _, e := range s.Entries {
 		if e.Part != part {
@@ -52,7 +84,7 @@ func (s *nullSummary) table(part string) *table {
 		}
 		t.Rows = append(t.Rows, []string{
 			e.name(), e.Op + " " + e.Mode, strconv.Itoa(e.Clients), micro(e.P50), micro(e.P99), micro(e.P999), e.Throughput.Cell("%.0f"),
-			fmt.Sprintf("%d of %d", e.Runs-e.Failed, e.Runs),
+			micro(e.LongestPause), fmt.Sprintf("%d of %d", e.Runs-e.Failed, e.Runs),
 		})
 	}
 	return t

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+
+	"bfsd/bench/internal/result"
 )
 
 // The overview is a template and no plot, so that the README's copy is small and has readable
@@ -64,7 +66,7 @@ func (s *andrewSummary) overview() *overview {
 			if t == s.baseline() {
 				bar.Ratio = "baseline"
 			} else if t.Total.Ratio != nil {
-				bar.Ratio = ratio(*t.Total.Ratio)
+				bar.Ratio = result.Ratio(*t.Total.Ratio)
 				bar.Name += noiseOf(t, s.baseline())
 			}
 		}

@@ -48,11 +48,7 @@ type part struct {
 	Notes []string
 }
 
-type table struct {
-	Caption string
-	Head    []string
-	Rows    [][]string
-}
+type table = result.Table
 
 type chart interface{ svg() ([]byte, error) }
 
@@ -105,7 +101,14 @@ func newSection(m *measurement, title string) *section {
 	}
 }
 
-func (s *section) add(t *table) { s.Parts = append(s.Parts, part{Table: t}) }
+// add adds the tables that are not nil.
+func (s *section) add(tables ...*table) {
+	for _, t := range tables {
+		if t != nil {
+			s.Parts = append(s.Parts, part{Table: t})
+		}
+	}
+}
 
 func (s *section) note(notes []string) { s.Parts = append(s.Parts, part{Notes: notes}) }
 

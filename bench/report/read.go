@@ -38,28 +38,33 @@ type (
 
 // nullSummary has the used fields of bench/null's summary.
 type nullSummary struct {
-	LoadBefore float64            `json:"load_before"`
-	Durability string             `json:"durability"`
-	Gateways   int                `json:"gateways"`
-	Runs       int                `json:"runs"`
-	Echo       *measure.Statistic `json:"tcp_echo_p50"`
-	Entries    []nullEntry        `json:"entries"`
+	LoadBefore        float64            `json:"load_before"`
+	Durability        string             `json:"durability"`
+	Latency           string             `json:"latency"`
+	ViewChangeTimeout float64            `json:"view_change_timeout"`
+	Gateways          int                `json:"gateways"`
+	Runs              int                `json:"runs"`
+	Echo              *measure.Statistic `json:"tcp_echo_p50"`
+	Entries           []nullEntry        `json:"entries"`
 }
 
 type nullEntry struct {
-	Part       string             `json:"part"`
-	Target     string             `json:"target"`
-	Replicas   int                `json:"replicas"`
-	Off        string             `json:"switched_off"`
-	Mode       string             `json:"mode"`
-	Op         string             `json:"op"`
-	Clients    int                `json:"clients"`
-	Runs       int                `json:"runs"`
-	Failed     int                `json:"failed"`
-	P50        *measure.Statistic `json:"p50"`
-	P99        *measure.Statistic `json:"p99"`
-	P999       *measure.Statistic `json:"p999"`
-	Throughput *measure.Statistic `json:"throughput"`
+	Part         string             `json:"part"`
+	Target       string             `json:"target"`
+	Replicas     int                `json:"replicas"`
+	Off          string             `json:"switched_off"`
+	Interval     int                `json:"checkpoint_interval"`
+	StateMiB     int64              `json:"state_mib"`
+	Mode         string             `json:"mode"`
+	Op           string             `json:"op"`
+	Clients      int                `json:"clients"`
+	Runs         int                `json:"runs"`
+	Failed       int                `json:"failed"`
+	P50          *measure.Statistic `json:"p50"`
+	P99          *measure.Statistic `json:"p99"`
+	P999         *measure.Statistic `json:"p999"`
+	LongestPause *measure.Statistic `json:"longest_pause"`
+	Throughput   *measure.Statistic `json:"throughput"`
 }
 
 // read reads a directory's summary. It returns os.ErrNotExist if there is none.

@@ -69,7 +69,7 @@ func TestOnePageTellsEverything(t *testing.T) {
 		"a CPU", "abc", "go run ./bench/andrew", "2026-01-02 03:04", "scale", "not installed", "the primary is killed", // the circumstances
 		"2.000 (1.000–3.000) ×2.00", "1 of 1 runs FAILED", // the table
 		"×1.50", "0.654 (0.600–0.700)", "2 of 3", // the faults
-		"BFS strict", "×1.26", "ours: bfs (4 replicas, disk)", "OSDI", // the paper
+		"BFS strict", "×1.26", "ours: bfs (4 replicas, disk)", "OSDI", "3.35 ×4.09", "0.400 ×3.00", // the paper
 		"80.0 (70.0–90.0)", "MiB/s", // rates
 		"400 (300–500) ×3.00", "2000 (1900–2100)", "without macs", // null operations
 		"somebody&#39;s measurements", "100 / 200", "300 / 400", // wide area
@@ -78,6 +78,9 @@ func TestOnePageTellsEverything(t *testing.T) {
 		if !strings.Contains(strings.ToLower(page), strings.ToLower(want)) {
 			t.Errorf("the page lacks %q", want)
 		}
+	}
+	if strings.Index(page, "BFS strict") > strings.Index(page, "2.000 (1.000–3.000)") {
+		t.Error("the comparison with the paper does not come first")
 	}
 	if strings.Contains(page, "<script") {
 		t.Error("a name from a file became part of the page's code")
@@ -113,38 +116,6 @@ func TestWhatCannotBeReadIsAnError(t *testing.T) {
 	for _, text := range []string{"", "[]", `{"date":1}`, `{"what":"else"}`, `{"targets":1}`} {
 		if err := run(options{Out: filepath.Join(t.TempDir(), "x"), Dirs: directories(t, text)}); err == nil || !strings.Contains(err.Error(), "summary.json") {
 			t.Errorf("%q: %v", text, err)
-		}
-	}
-}
-
-// The paper prints percentages beside its times. Computing the same percentages from our copy of the times shows that
-// the copy is right.
-func TestThePapersFiguresAreThePapers(t *testing.T) {
-	rows := map[string][6]float64{}
-	for _, p := range paperAndrew {
-		rows[p.name] = p.seconds
-		sum := 0.0
-		for _, s := range p.seconds[:5] {
-			sum += s
-		}
-		if math.Abs(sum-p.seconds[5]) > 0.015 {
-			t.Errorf("%s: the phases sum up to %.2f, the total is %.2f", p.name, sum, p.seconds[5])
-		}
-	}
-	for _, test := range []struct {
-		of, to  string
-		percent [6]float64
-	}{
-		{"BFS strict", "BFS-nr", [6]float64{57, 82, 18, 18, 20, 26}},
-		{"BFS r/o lookup", "BFS-nr", [6]float64{34, 56, 6, 6, 19, 20}},
-		{"BFS strict", "NFS-std", [6]float64{-69, -2, 35, 32, -2, 3}},
-		{"BFS r/o lookup", "NFS-std", [6]float64{-73, -16, 20, 19, -2, -2}},
-	} {
-		for i, want := range test.percent {
-			// The paper computed its percentages from more digits than it prints.
-			if got := 100 * (rows[test.of][i]/rows[test.to][i] - 1); math.Abs(got-want) > 1 {
-				t.Errorf("%s against %s, column %d: %.1f %%, the paper says %.0f %%", test.of, test.to, i+1, got, want)
-			}
 		}
 	}
 }

@@ -15,7 +15,7 @@ func wanSection(m *measurement) *section {
 		fact{"What is simulated", "the protocol's core in virtual time, a client in each replica's region; computing and disks cost nothing, delays do not vary"})
 	for _, g := range s.Groups {
 		caption, head, rows := g.Table()
-		sec.add(&table{caption, head, rows})
+		sec.add(&table{Caption: caption, Head: head, Rows: rows})
 		sec.draw(fmt.Sprintf("%s-f%d", m.dir, g.F), wanChart(&g))
 	}
 	return sec

@@ -14,9 +14,16 @@ import (
 // Total names the sum of all phases, in maps that have their times by name.
 const Total = "total"
 
+// NoFault is the fault of a healthy run.
+const NoFault = "none"
+
+// OffInfix stands in a target's label before the optimisations that it lacks.
+const OffInfix = " without "
+
 // Target summarises a target's successful runs.
 type Target struct {
 	Target           string                                `json:"target"`
+	Off              string                                `json:"switched_off,omitempty"` // optimisations, as --switches names them
 	Fault            string                                `json:"fault"`
 	Machines         int                                   `json:"machines,omitempty"` // that worked at once; 0 without --machines
 	Replicas         int                                   `json:"replicas"`
@@ -29,10 +36,11 @@ type Target struct {
 	TotalWithoutMake *measure.Statistic                    `json:"total_without_make"`
 	LongestPause     *measure.Statistic                    `json:"longest_pause"`
 	RPCs             *measure.Statistic                    `json:"rpcs,omitempty"`
-	Probe            *measure.Statistic                    `json:"probe,omitempty"`         // the prober's median call
-	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`     // of a restarted replica
-	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`  // of bfs
-	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"` // of all gateways
+	Probe            *measure.Statistic                    `json:"probe,omitempty"`           // the prober's median call
+	Recovered        *measure.Statistic                    `json:"recovered,omitempty"`       // of a restarted replica
+	ViewChanges      *measure.Statistic                    `json:"view_changes,omitempty"`    // of bfs
+	ReplicaCalls     *measure.Statistic                    `json:"replica_calls,omitempty"`   // of all gateways
+	ReadOnlyCalls    *measure.Statistic                    `json:"read_only_calls,omitempty"` // of those
 	ReplicaBytes     *measure.Statistic                    `json:"replica_bytes,omitempty"`
 	Defences         map[defence.Kind]*measure.Statistic   `json:"defences,omitempty"`
 	// WorkloadCalls is ReplicaCalls without those of the neighbour's gateway.
@@ -53,6 +61,15 @@ type Target struct {
 	ProcessorAgainstOld map[string]*measure.Paired `json:"processor_against_old,omitempty"`
 	// CountsAgainstOld compares the gateway's counts with that version's, by phase and name.
 	CountsAgainstOld map[workload.Phase]map[string]Growth `json:"counts_against_old,omitempty"`
+}
+
+// Name labels the target in tables, with the name that the command line has.
+func (t *Target) Name() string {
+	details := t.Durability
+	if t.Replicas > 0 {
+		details = fmt.Sprintf("%d replicas, %s", t.Replicas, t.Durability)
+	}
+	return t.Target + " (" + details + ")" + MachinesSuffix(t.Machines)
 }
 
 // Growth compares a count in pairs of runs.
@@ -138,15 +155,18 @@ func (s *Files) Phases() (list []workload.Phase) {
 	return list
 }
 
-// Rows has a row for each measured quantity: its name, and a cell for each target.
-func (s *Files) Rows(targets []*Target) (rows [][]string) {
-	row := func(name, format string, of func(*Target) *measure.Statistic) {
-		cells := []string{name}
-		for _, target := range targets {
-			cells = append(cells, of(target).Cell(format))
-		}
-		if slices.ContainsFunc(cells[1:], func(cell string) bool { return cell != "-" }) {
-			rows = append(rows, cells)
+// Times is the table of the targets' times and rates. head names the targets.
+func (s *Files) Times(head []string, targets []*Target) *Table {
+	table := &Table{Caption: "Seconds: median (min–max) of interleaved runs, each verified.", Head: head}
+	if s.Baseline != "" {
+		table.Caption += " × is the ratio to " + s.Baseline + "."
+	}
+	row := func(name, format string, of func(*Target) *measure.Statistic) bool {
+		return table.addMeasured(name, format, targets, of)
+	}
+	explain := func(applies bool, note string) {
+		if applies {
+			table.Notes = append(table.Notes, note)
 		}
 	}
 	for _, p := range s.Phases() {
@@ -159,28 +179,14 @@ func (s *Files) Rows(targets []*Target) (rows [][]string) {
 	if s.Compiler != "" {
 		row("without Make", "%.3f", func(t *Target) *measure.Statistic { return t.TotalWithoutMake })
 	}
-	for _, name := range append(s.Phases(), Total) {
-		row("processor, "+name, "%.3f", func(t *Target) *measure.Statistic { return t.Processor[name] })
+	for _, p := range s.Phases() {
+		row("processor, "+p, "%.3f", func(t *Target) *measure.Statistic { return t.Processor[p] })
 	}
-	row("longest pause", "%.4f", func(t *Target) *measure.Statistic { return t.LongestPause })
-	row("prober's median", "%.4f", func(t *Target) *measure.Statistic { return t.Probe })
-	row("view changes", "%.0f", func(t *Target) *measure.Statistic { return t.ViewChanges })
-	row("calls to replicas", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaCalls })
-	row("their traffic, bytes", "%.0f", func(t *Target) *measure.Statistic { return t.ReplicaBytes })
-	if s.Neighbour {
-		row("calls without the neighbour's", "%.0f", func(t *Target) *measure.Statistic { return t.WorkloadCalls })
-	}
-	row("messages", "%.0f", func(t *Target) *measure.Statistic { return t.Defences[defence.Messages] })
-	for _, l := range defence.Limits {
-		row(string(l.Kind), "%.0f", func(t *Target) *measure.Statistic { return t.Defences[l.Kind] })
-	}
-	row("RPCs", "%.0f", func(t *Target) *measure.Statistic { return t.RPCs })
-	if slices.ContainsFunc(targets, func(t *Target) bool { return t.SyncsPerChange > 0 }) {
-		cells := []string{"syncs per change"}
-		for _, target := range targets {
-			cells = append(cells, target.SyncsPerChange.String())
-		}
-		rows = append(rows, cells)
-	}
-	return rows
+	hasCPU := row("processor, total", "%.3f", func(t *Target) *measure.Statistic { return t.Processor[Total] })
+	explain(hasCPU, "processor: CPU time of all processes of the server, gateways included.")
+	hasPause := row("longest pause", "%.4f", func(t *Target) *measure.Statistic { return t.LongestPause })
+	explain(hasPause, "longest pause: the latency of the slowest single operation.")
+	hasProbe := row("prober's median", "%.4f", func(t *Target) *measure.Statistic { return t.Probe })
+	explain(hasProbe, "prober's median: the latency of another user's small writes during the run.")
+	return table
 }

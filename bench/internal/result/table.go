@@ -8,7 +8,52 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"bfsd/internal/admin/bench/compare"
+	"bfsd/internal/admin/bench/measure"
 )
+
+// Table is a table of a report, for a terminal or a page.
+type Table struct {
+	Caption string
+	Head    []string
+	Rows    [][]string
+	Notes   []string // paragraphs below it
+}
+
+// Print writes the table with its caption and notes for a terminal. A nil table prints nothing.
+func (t *Table) Print(w io.Writer) error {
+	if t == nil {
+		return nil
+	}
+	fmt.Fprintf(w, "\n%s\n", compare.Wrap(t.Caption))
+	if err := Print(w, t.Head, t.Rows); err != nil {
+		return err
+	}
+	if len(t.Notes) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, note := range t.Notes {
+		fmt.Fprint(w, compare.Wrap(note))
+	}
+	return nil
+}
+
+// addMeasured adds a row with a cell for each target, unless none of them has the quantity.
+func (t *Table) addMeasured(name, format string, targets []*Target, of func(*Target) *measure.Statistic) (added bool) {
+	if !slices.ContainsFunc(targets, func(target *Target) bool { return of(target) != nil }) {
+		return false
+	}
+	cells := []string{name}
+	for _, target := range targets {
+		cells = append(cells, of(target).Cell(format))
+	}
+	t.Rows = append(t.Rows, cells)
+	return true
+}
+
+// Ratio formats a ratio.
+func Ratio(v float64) string { return fmt.Sprintf("×%.2f", v) }
 
 // Print writes a table for a terminal.
 func Print(w io.Writer, head []string, rows [][]string) error {
