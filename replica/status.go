@@ -171,7 +171,10 @@ func (st *storage) diskUse() *observe.DiskUse {
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
-// Watch returns a full report, and keeps recording message flows for some seconds.
+// Flows returns the messages of recent batches and of the last view change.
+func (n *Node) Flows() observe.Flows { return n.observer.Flows() }
+
+// Watch returns a full report.
 func (n *Node) Watch(ctx context.Context) (observe.Report, error) {
 	s, err := n.Status(ctx)
 	if err != nil {

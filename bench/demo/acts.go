@@ -47,6 +47,7 @@ func run(ctx context.Context, bfsd string, out io.Writer) (err error) {
 	d.heading("Result")
 	d.sayf("All %d acknowledged files survived the three faults, byte for byte.", d.files.acknowledged)
 	d.sayf("To run a cluster that you can mount: make up")
+	d.sayf("It prints the address of a live diagram, which shows the messages of each request and view change.")
 	return nil
 }
 

@@ -134,6 +134,7 @@ func (c upCmd) printMap(p *process, local *supervisor.Cluster) {
 	}
 	c.printAdmission(p, nfsAddr)
 	fmt.Fprintf(p.stdout, "  status page:      http://%s/\n", c.Status)
+	fmt.Fprintf(p.stdout, "  live diagram:     http://%s/diagram\n", c.Status)
 	fmt.Fprintf(p.stdout, "  status:           %s status --config %s\n", terminal.OwnName(), terminal.Quote(c.configPath()))
 	for _, r := range cluster.Replicas {
 		fmt.Fprintf(p.stdout, "  replica %d:        peers %s, NFS %s, status page http://%s/\n", r.ID, r.Peer, r.NFS, r.Status)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"sync/atomic"
@@ -85,6 +86,18 @@ func (s *statusSource) Watch(ctx context.Context) (observe.Report, error) {
 	return observe.Report{Status: status}, err
 }
 
+// Flows returns the report for the live diagram.
+func (s *statusSource) Flows(context.Context) (observe.Flows, error) {
+	node := s.node.Load()
+	if node == nil || s.retired.Load() {
+		return observe.Flows{}, errors.New("this replica is not running")
+	}
+	flows, cluster := node.Flows(), s.current()
+	flows.Cluster = cluster.ID.String()
+	flows.Epoch = cluster.Epoch.Number
+	return flows, nil
+}
+
 func (s *statusSource) membership() metrics.Membership {
 	m := metrics.Membership{Joining: s.joining.Load() != nil, Retired: s.retired.Load(), OldKeys: len(s.oldKeys())}
 	if !m.Joining && !m.Retired {
@@ -103,5 +116,6 @@ func serveStatus(ctx context.Context, l net.Listener, node *statusSource, page s
 		return verdict.Ready(status, node.current().F())
 	})
 	statuspage.HandleReplica(mux, page, node)
+	statuspage.HandleFlows(mux, page, node.Flows)
 	return statuspage.Serve(ctx, l, mux, page, registry)
 }

@@ -197,9 +197,10 @@ bin/debian.tar: | hours-deps
 	@mv $@.new $@
 
 .PHONY: screenshot
-screenshot: ## Draw docs/status-page.png: the status page of a real cluster whose primary was killed
+screenshot: ## Draw docs/status-page.png and docs/diagram.png: the status page and the live diagram of real clusters
 	@.ci/deps chromium
-	BFSD_TIER=long go test -count=1 -run StatusPageIsRight ./internal/test/browser -screenshot "$(CURDIR)/docs/status-page.png"
+	BFSD_TIER=long go test -count=1 -run 'StatusPageIsRight|DiagramFollows' ./internal/test/browser \
+		-screenshot "$(CURDIR)/docs/status-page.png" -diagram "$(CURDIR)/docs/diagram.png"
 
 SOAKTIME ?= 5m
 

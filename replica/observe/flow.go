@@ -1,209 +1,274 @@
 package observe
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
 
-// Flow records the messages of one batch (TOCS figure 1) that one replica sent and received. Client, Slot and Number
-// are those of the batch's first request.
-type Flow struct {
-	Seq      uint64     `json:"seq"`
-	View     uint64     `json:"view"`
-	Client   uint32     `json:"client"`
-	Slot     uint32     `json:"slot"`
-	Number   uint64     `json:"number"`
-	Requests int        `json:"requests"` // in the batch; 0: not known yet
-	Steps    []FlowStep `json:"steps"`
-}
-
-// FlowStep is a message sent or received, the batch's execution, or a log record about it.
-type FlowStep struct {
-	What string `json:"what"` // one of the constants below
-	From int    `json:"from"` // a replica, FlowClient or FlowSent
-	AtUs int64  `json:"at_us"`
-}
-
-// Values of FlowStep.From that are not replicas.
-const (
-	FlowClient = -1
-	FlowSent   = -2 // this replica, to all others
-)
-
-// Values of FlowStep.What.
-const (
-	FlowRequest    = "request"
-	FlowPrePrepare = "pre-prepare"
-	FlowPrepare    = "prepare"
-	FlowCommit     = "commit"
-	FlowExecute    = "execute"
-	FlowReply      = "reply"   // handed to the outbox: with a store, it leaves with the next FlowDurable
-	FlowRecord     = "record"  // given to the store
-	FlowDurable    = "durable" // the record is durable, and the messages that waited for it have left
-)
-
-// flows records recent batches while somebody watches; otherwise it costs the event loop one atomic read per message.
+// The event loop always records the messages of recent batches and of the last view change, in
+// memory that is allocated once for each epoch. A flow has one time for each kind of message and
+// sender, so a faulty replica fills only its own cells.
 //
-// The status page combines the flows of all replicas, so all must keep the same batches, under any load. Batches are
-// therefore chosen by number, in three classes: multiples of 256, other multiples of 16, and the rest. The last
-// flowsKept of each class are kept. At 5000 batches a second the multiples of 256 reach back over a second.
-type flows struct {
-	watched atomic.Bool
+// recorder.mu guards everything. While nobody watches, only the event loop takes it. A reader holds
+// it for one flat copy, and the outbox takes it for flowPatience after a read.
+//
+// The diagram combines the flows of all replicas, so all must keep the same batches under any load.
+// Batches are therefore kept by number, in three rings: multiples of 256, other multiples of 16, and
+// the rest. At 5000 batches a second the multiples of 256 reach back over two seconds.
 
-	mu       sync.Mutex
-	until    time.Time
-	kept     [flowClasses * flowsKept]Flow
-	arrivals [256]arrival // ring of requests that are not in a batch yet
-	next     int
+const (
+	flowRings = 3
+	flowsKept = 64 // in each ring
+
+	// flowsAhead is how far above the last executed batch messages are recorded. It leaves half of
+	// a ring that no faulty replica can overwrite.
+	flowsAhead = flowsKept / 2
+
+	// FlowsMax is the largest number of batches in Flows.
+	FlowsMax = flowRings*flowsKept + 1
+
+	arrivalsKept = 512
+	flowPatience = 10 * time.Second // log records are timed for so long after a read
+)
+
+// stepKind is a row of a flow's times.
+type stepKind int
+
+const (
+	stepRequest stepKind = iota
+	stepPrePrepare
+	stepPrepare
+	stepCommit
+	stepReply
+	stepRecord
+	stepDurable
+	stepBlame
+	stepViewChange
+	stepNewView
+	stepKinds
+)
+
+// flowRecord is a Flow in fixed memory.
+type flowRecord struct {
+	seq       wire.Seq
+	view      wire.View
+	heard     bool  // another replica has sent a message about it
+	atUs      int64 // Flow.AtUs; 0 until it is executed, or its view has begun
+	request   requestID
+	operation string // of request; "" unless the batch was executed, and has a named operation
+	requests  int
+	times     [][stepKinds]int64 // by sender, in microseconds since 1970; 0: not seen
 }
 
-type arrival struct {
+type requestID struct {
 	client wire.ClientID
 	slot   wire.Slot
 	number uint64
-	at     time.Time
 }
 
-const (
-	flowClasses  = 3
-	flowsKept    = 32
-	flowStepsMax = 128
-	flowPatience = 10 * time.Second // recording stops this long after the last look
-)
+// reset empties the record for another batch or view.
+func (r *flowRecord) reset(seq wire.Seq, view wire.View) {
+	clear(r.times)
+	*r = flowRecord{seq: seq, view: view, times: r.times}
+}
 
-// watch returns the recorded flows and keeps the recording on for flowPatience.
-func (f *flows) watch(now time.Time) []Flow {
+// stamp notes the time of a step, unless it is a repetition.
+func (r *flowRecord) stamp(kind stepKind, from wire.ReplicaID, atUs int64) {
+	if int(from) < len(r.times) && r.times[from][kind] == 0 {
+		r.times[from][kind] = atUs
+	}
+}
+
+// recorder keeps the flows of one replica.
+type recorder struct {
+	self wire.ReplicaID
+	name func(op []byte) string // Config.Name
+
+	mu       sync.Mutex
+	readAt   time.Time
+	batches  [flowRings * flowsKept]flowRecord
+	evicted  flowRecord // the newest named batch that has left its ring, so unnamed ones cannot displace all
+	arrivals [arrivalsKept]arrival
+	arrived  uint // the next index in arrivals, before the modulo
+	views    viewRecorder
+}
+
+// arrival is a request that came from its client.
+type arrival struct {
+	request requestID
+	atUs    int64
+}
+
+// begin forgets everything, and allocates the memory for n replicas.
+func (f *recorder) begin(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.until = now.Add(flowPatience)
-	f.watched.Store(true)
-	var all []Flow
-	for _, flow := range &f.kept {
-		if flow.Seq != 0 {
-			flow.Steps = slices.Clone(flow.Steps)
-			all = append(all, flow)
-		}
+	empty := func() flowRecord { return flowRecord{times: make([][stepKinds]int64, n)} }
+	for i := range f.batches {
+		f.batches[i] = empty()
 	}
-	slices.SortFunc(all, func(a, b Flow) int { return int(int64(b.Seq) - int64(a.Seq)) })
-	return all
+	f.evicted = empty()
+	f.views = viewRecorder{last: empty(), announced: make([][stepKinds]announcement, n)}
 }
 
-// rest stops the recording when nobody has watched for flowPatience.
-func (f *flows) rest(now time.Time) {
-	if !f.watched.Load() {
+func (f *recorder) place(seq wire.Seq) *flowRecord {
+	ring := min(bits.TrailingZeros64(uint64(seq))/4, flowRings-1)
+	return &f.batches[ring*flowsKept+int(seq>>(4*ring)%flowsKept)]
+}
+
+// saw records a message that this replica has received, or has sent to all others.
+func (f *recorder) saw(m wire.Message, from wire.Principal, core func() *pbft.Info) {
+	if from.Role != wire.RoleReplica {
+		f.sawFromClient(m)
 		return
 	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if now.After(f.until) {
-		f.watched.Store(false)
-		clear(f.kept[:])
-		f.arrivals = [256]arrival{}
-	}
-}
-
-func (f *flows) place(seq wire.Seq) *Flow {
-	class := min(bits.TrailingZeros64(uint64(seq))/4, flowClasses-1)
-	return &f.kept[class*flowsKept+int(seq>>(4*class)%flowsKept)]
-}
-
-// at returns the entry for a batch; nil if a newer batch occupies it. The mutex is held.
-func (f *flows) at(seq wire.Seq, view wire.View) *Flow {
-	k := f.place(seq)
-	if k.Seq > uint64(seq) {
-		return nil
-	}
-	if k.Seq != uint64(seq) || k.View < uint64(view) {
-		*k = Flow{Seq: uint64(seq), View: uint64(view)}
-	}
-	return k
-}
-
-// saw records a message received (from a replica or FlowClient) or sent to all (FlowSent). Sequence numbers outside the
-// window are ignored, so a faulty replica cannot displace real batches.
-func (f *flows) saw(m wire.Message, from int, info *pbft.Info) {
-	now := time.Now()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	step := func(seq wire.Seq, view wire.View, what string) *Flow {
-		if seq <= info.Low || seq > info.High {
-			return nil
-		}
-		k := f.at(seq, view)
-		if k != nil && len(k.Steps) < flowStepsMax {
-			k.Steps = append(k.Steps, FlowStep{What: what, From: from, AtUs: now.UnixMicro()})
-		}
-		return k
-	}
-	commits := func(view wire.View, votes []wire.SlotVote) {
-		for _, v := range votes {
-			step(v.Seq, view, FlowCommit)
-		}
-	}
+	sender := wire.ReplicaID(from.ID)
 	switch m := m.(type) {
-	case *wire.Request:
-		if from == FlowClient && !m.ReadOnly() {
-			f.arrivals[f.next%len(f.arrivals)] = arrival{m.Client, m.Slot, m.Number, now}
-			f.next++
-		}
 	case *wire.PrePrepare:
-		commits(m.View, m.Commits)
-		if k := step(m.Seq, m.View, FlowPrePrepare); k != nil {
-			k.Requests = len(m.Requests())
-			if k.Requests > 0 {
-				f.identify(k, m.Requests()[0])
-			}
-		}
+		f.sawVote(stepPrePrepare, sender, m.View, m.Seq, m.Commits, core())
 	case *wire.Prepare:
-		commits(m.View, m.Commits)
-		step(m.Seq, m.View, FlowPrepare)
+		f.sawVote(stepPrepare, sender, m.View, m.Seq, m.Commits, core())
 	case *wire.Commit:
-		step(m.Seq, m.View, FlowCommit)
+		f.sawVote(stepCommit, sender, m.View, m.Seq, nil, core())
+	case *wire.Blame:
+		f.sawAnnouncement(stepBlame, sender, m.View+1)
+	case *wire.ViewChange:
+		f.sawAnnouncement(stepViewChange, sender, m.View)
+	case *wire.NewView:
+		f.sawAnnouncement(stepNewView, sender, m.View)
 	}
 }
 
-// identify fills in the flow's request and when that arrived.
-func (f *flows) identify(k *Flow, r *wire.Request) {
-	if r == nil || k.Number != 0 {
+func (f *recorder) sawFromClient(m wire.Message) {
+	r, _ := m.(*wire.Request)
+	if carry, ok := m.(*wire.Carry); ok {
+		r = carry.Request()
+	}
+	if r == nil || r.ReadOnly() {
 		return
 	}
-	k.Client, k.Slot, k.Number = uint32(r.Client), uint32(r.Slot), r.Number
-	for i := range f.arrivals {
-		if a := &f.arrivals[i]; a.client == r.Client && a.slot == r.Slot && a.number == r.Number && !a.at.IsZero() {
-			k.Steps = append(k.Steps, FlowStep{What: FlowRequest, From: FlowClient, AtUs: a.at.UnixMicro()})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.arrivals[f.arrived%arrivalsKept] = arrival{requestID{r.Client, r.Slot, r.Number}, time.Now().UnixMicro()}
+	f.arrived++
+}
+
+// sawVote records a message about a batch, and the COMMITs that ride on it.
+func (f *recorder) sawVote(kind stepKind, from wire.ReplicaID, view wire.View, seq wire.Seq, commits []wire.SlotVote, core *pbft.Info) {
+	if core == nil { // the replica replays its log
+		return
+	}
+	now := time.Now().UnixMicro()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	own := from == f.self
+	note := func(kind stepKind, seq wire.Seq) {
+		credible := own || (view == core.View && seq <= core.Executed+flowsAhead)
+		if credible && seq > core.Committed {
+			f.admit(seq, view)
+		}
+		if r := f.place(seq); r.seq == seq && r.view == view {
+			r.stamp(kind, from, now)
+			r.heard = r.heard || !own
 		}
 	}
-}
-
-// did records a step of this replica, if the batch has an entry. first is the batch's first request,
-// or nil.
-func (f *flows) did(seq wire.Seq, what string, first *wire.Request) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if k := f.place(seq); k.Seq == uint64(seq) && len(k.Steps) < flowStepsMax {
-		f.identify(k, first)
-		k.Steps = append(k.Steps, FlowStep{What: what, From: FlowSent, AtUs: time.Now().UnixMicro()})
+	for _, vote := range commits {
+		note(stepCommit, vote.Seq)
 	}
+	note(kind, seq)
 }
 
-// replied records a reply to a request that a flow shows.
-func (f *flows) replied(r *wire.Reply) {
-	if r.ReadOnly {
+// admit gives a batch its place, unless that has a newer batch or view. f.mu must be held.
+func (f *recorder) admit(seq wire.Seq, view wire.View) {
+	r := f.place(seq)
+	if cmp.Or(cmp.Compare(seq, r.seq), cmp.Compare(view, r.view)) <= 0 {
 		return
 	}
+	if r.operation != "" && r.seq >= f.evicted.seq {
+		f.evicted, *r = *r, f.evicted
+	}
+	r.reset(seq, view)
+}
+
+// executed records the execution of a batch, and names it after its first named request. A batch
+// from the replica's log is left out, because it has no messages.
+func (f *recorder) executed(e *pbft.Execute) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i := range f.kept {
-		k := &f.kept[i]
-		if k.Number == r.Number && k.Client == uint32(r.Client) && k.Slot == uint32(r.Slot) && len(k.Steps) < flowStepsMax {
-			k.Steps = append(k.Steps, FlowStep{What: FlowReply, From: FlowSent, AtUs: time.Now().UnixMicro()})
+	r := f.place(e.Seq)
+	if r.seq != e.Seq || !r.heard || r.atUs != 0 {
+		return
+	}
+	r.atUs = time.Now().UnixMicro()
+	r.requests = len(e.Requests)
+	for _, request := range e.Requests {
+		r.operation = f.name(request.Op)
+		if r.operation != "" {
+			r.request = requestID{request.Client, request.Slot, request.Number}
+			r.stamp(stepRequest, f.self, f.firstArrival(r.request))
 			return
 		}
 	}
+}
+
+// firstArrival returns when a request came from its client, or 0. f.mu must be held.
+func (f *recorder) firstArrival(request requestID) (atUs int64) {
+	for i := range f.arrivals {
+		a := &f.arrivals[i]
+		if a.request == request && (atUs == 0 || a.atUs < atUs) {
+			atUs = a.atUs
+		}
+	}
+	return atUs
+}
+
+// replied records the reply to the request after which a batch is named.
+func (f *recorder) replied(reply *wire.Reply) {
+	if reply.ReadOnly {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	r := f.place(reply.Seq)
+	if r.seq == reply.Seq && r.request == (requestID{reply.Client, reply.Slot, reply.Number}) {
+		r.stamp(stepReply, f.self, time.Now().UnixMicro())
+	}
+}
+
+// did records a step of this replica, if the batch has a record. It is safe on any goroutine.
+func (f *recorder) did(kind stepKind, seq wire.Seq) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r := f.place(seq); r.seq == seq {
+		r.stamp(kind, f.self, time.Now().UnixMicro())
+	}
+}
+
+// isWatched reports whether somebody has read the flows within flowPatience.
+func (f *recorder) isWatched() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.readAt.IsZero() && time.Since(f.readAt) < flowPatience
+}
+
+// copyRecords returns copies of the named batches and of the last view change.
+func (f *recorder) copyRecords() (batches []flowRecord, viewChange flowRecord) {
+	batches = make([]flowRecord, 0, FlowsMax)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.readAt = time.Now()
+	batches = append(append(batches, f.batches[:]...), f.evicted)
+	batches = slices.DeleteFunc(batches, func(r flowRecord) bool { return r.operation == "" })
+	for i := range batches {
+		batches[i].times = slices.Clone(batches[i].times)
+	}
+	viewChange = f.views.last
+	viewChange.times = slices.Clone(viewChange.times)
+	return batches, viewChange
 }

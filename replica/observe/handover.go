@@ -24,9 +24,7 @@ func (o *Observer) EnterEpoch(n int, left []wire.ReplicaID) {
 
 	// Batches above the last checkpoint were dropped, and their numbers are used again.
 	o.proposals = proposals{}
-	o.flows.mu.Lock()
-	defer o.flows.mu.Unlock()
-	clear(o.flows.kept[:])
+	o.flows.begin(n)
 }
 
 func (c *chronicle) forget(replica uint32) {

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -20,6 +19,8 @@ type Config struct {
 	InFlight wire.Seq          // so many batches are no lag
 	Core     func() *pbft.Info // the core's summary after the loop's last turn; safe on any goroutine
 	Loading  *Loading
+
+	Name func(op []byte) string // the kind of an operation; "" keeps it out of the flows
 }
 
 // Observer records the work of one replica. The replica's event loop calls its methods, unless they say that they are safe
@@ -31,49 +32,38 @@ type Observer struct {
 	progress  progress
 	proposals proposals
 	chronicle chronicle
-	flows     flows
+	flows     recorder
 	load      load
 }
 
 // New makes an observer of a replica.
 func New(c Config) *Observer {
-	return &Observer{config: c, metrics: newMetrics(), progress: progress{slack: c.InFlight}}
+	o := &Observer{config: c, metrics: newMetrics(), progress: progress{slack: c.InFlight}}
+	o.flows = recorder{self: c.Self, name: c.Name}
+	o.flows.begin(c.N)
+	return o
 }
 
 // Received records a verified message.
 func (o *Observer) Received(m auth.Verified) {
 	o.metrics.received[m.Message().Kind()].Add(1)
 	o.progress.traffic.received += uint64(len(m.Raw()))
-	if o.flows.watched.Load() {
-		who := FlowClient
-		if from := m.From(); from.Role == wire.RoleReplica {
-			who = int(from.ID)
-		}
-		o.flows.saw(m.Message(), who, o.config.Core())
-	}
+	o.flows.saw(m.Message(), m.From(), o.config.Core)
 	o.proposed(m)
 }
 
 // Sent records a message to all other replicas.
 func (o *Observer) Sent(m auth.Verified) {
-	if o.flows.watched.Load() {
-		o.flows.saw(m.Message(), FlowSent, o.config.Core())
-	}
+	o.flows.saw(m.Message(), o.config.Self.Principal(), o.config.Core)
 	o.proposed(m)
 }
 
 // Replied records a reply.
-func (o *Observer) Replied(r *wire.Reply) {
-	if o.flows.watched.Load() {
-		o.flows.replied(r)
-	}
-}
+func (o *Observer) Replied(r *wire.Reply) { o.flows.replied(r) }
 
 // Executed records the execution of a batch.
 func (o *Observer) Executed(e *pbft.Execute) {
-	if o.flows.watched.Load() {
-		o.flows.did(e.Seq, FlowExecute, cmp.Or(e.Requests...))
-	}
+	o.flows.executed(e)
 	o.metrics.executed.Add(float64(len(e.Requests)))
 	o.load.executed += uint64(len(e.Requests))
 	for _, r := range e.Requests {
@@ -84,11 +74,11 @@ func (o *Observer) Executed(e *pbft.Execute) {
 // Recorded records that the store got a log record about a batch; 0: about none. The caller calls durable, on any goroutine, when
 // the messages that waited for the record have left; nil: nobody wants to know.
 func (o *Observer) Recorded(seq wire.Seq) (durable func()) {
-	if seq == 0 || !o.flows.watched.Load() {
+	if seq == 0 || !o.flows.isWatched() {
 		return nil
 	}
-	o.flows.did(seq, FlowRecord, nil)
-	return func() { o.flows.did(seq, FlowDurable, nil) }
+	o.flows.did(stepRecord, seq)
+	return func() { o.flows.did(stepDurable, seq) }
 }
 
 // Queried records a read-only operation that was answered without ordering.
@@ -109,6 +99,8 @@ func (o *Observer) Traced(e pbft.Trace) {
 		o.decided(e.Seq)
 	case pbft.TraceViewChange:
 		o.metrics.viewChanges.WithLabelValues(e.Reason.String()).Inc()
+	case pbft.TraceNewView:
+		o.flows.entered(e.View)
 	case pbft.TraceCorrupt:
 		o.metrics.corruptions.Inc()
 	default:
@@ -200,7 +192,6 @@ func (o *Observer) Tick(now time.Time, core *pbft.Core, connected func(wire.Prin
 	if !o.load.observe(now, uint64(o.config.Core().View)) {
 		return
 	}
-	o.flows.rest(now)
 	for _, p := range o.peers() {
 		o.chronicle.linked(p.ID, connected(p), now)
 	}
@@ -248,9 +239,9 @@ func (o *Observer) ViewReason(view uint64) string {
 	return ""
 }
 
-// Report completes a status to a full report, and keeps recording message flows for some seconds.
+// Report completes a status to a full report.
 func (o *Observer) Report(s Status) Report {
-	r := Report{Status: s, Load: o.load.read(), Flows: o.flows.watch(time.Now())}
+	r := Report{Status: s, Load: o.load.read()}
 	r.Occurrences, _ = o.chronicle.read()
 	return r
 }

@@ -159,7 +159,6 @@ type Report struct {
 	Status      Status       `json:"status"`
 	Occurrences []Occurrence `json:"occurrences"` // newest last
 	Load        []LoadSample `json:"load"`        // one per second, newest last
-	Flows       []Flow       `json:"flows"`       // newest first; recorded only while somebody watches
 
 	// Caches has each front end that has asked for a read lease. Those of
 	// 1,024 gateways would not fit into a Status: see GatewaysMax.

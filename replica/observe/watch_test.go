@@ -1,97 +1,12 @@
 package observe
 
 import (
-	"slices"
 	"testing"
 	"time"
 
 	"bfsd/replica/pbft"
 	"bfsd/replica/wire"
 )
-
-// While somebody watches, the latest batches of every class are recorded, so that all replicas' flows overlap even
-// under load. Nothing is recorded for numbers outside the window, or after the last watcher has left.
-func TestFlowsAreKeptWhileSomebodyWatches(t *testing.T) {
-	var f flows
-	now := time.Now()
-	if f.watched.Load() {
-		t.Fatal("flows are recorded before anybody watches")
-	}
-	if got := f.watch(now); len(got) != 0 || !f.watched.Load() {
-		t.Fatalf("the first look shows %d flows", len(got))
-	}
-	info := &pbft.Info{Low: 0, High: 5000}
-	for seq := wire.Seq(1); seq <= 5000; seq++ {
-		f.saw(&wire.Prepare{View: 3, Seq: seq, Replica: 1}, 1, info)
-		f.saw(&wire.Commit{View: 3, Seq: seq, Replica: 1}, FlowSent, info)
-	}
-	f.saw(&wire.Prepare{View: 3, Seq: 1 << 60, Replica: 2}, 2, info)
-	kept := f.watch(now)
-	if len(kept) == 0 || len(kept) > flowClasses*flowsKept {
-		t.Fatalf("%d flows are kept", len(kept))
-	}
-	classes := map[int]int{}
-	for i, k := range kept {
-		switch {
-		case k.Seq%256 == 0:
-			classes[256]++
-		case k.Seq%16 == 0:
-			classes[16]++
-		default:
-			classes[1]++
-		}
-		if k.Seq > 5000 {
-			t.Errorf("batch %d is kept, which is outside the window", k.Seq)
-		}
-		if i > 0 && k.Seq >= kept[i-1].Seq {
-			t.Errorf("batch %d comes after %d", k.Seq, kept[i-1].Seq)
-		}
-		if len(k.Steps) != 2 || k.Steps[0].What != FlowPrepare || k.Steps[0].From != 1 || k.Steps[1].What != FlowCommit || k.Steps[1].From != FlowSent {
-			t.Errorf("batch %d: %+v", k.Seq, k.Steps)
-		}
-	}
-	if classes[256] < 19 || classes[16] < 20 || classes[1] < 20 { // 4864, 4608, …
-		t.Errorf("kept by class: %v", classes)
-	}
-	for range 10 * flowStepsMax {
-		f.saw(&wire.Prepare{View: 3, Seq: 5000, Replica: 2}, 2, info)
-	}
-	if kept := f.watch(now); len(kept[0].Steps) != flowStepsMax {
-		t.Errorf("repeated messages left %d steps", len(kept[0].Steps))
-	}
-	f.rest(now.Add(flowPatience))
-	if !f.watched.Load() {
-		t.Error("recording stopped too early")
-	}
-	f.rest(now.Add(flowPatience + time.Second))
-	if f.watched.Load() || len(f.watch(now)) != 0 {
-		t.Error("flows are still recorded although nobody watches")
-	}
-}
-
-func TestFlowsShowWhenALogRecordIsDurable(t *testing.T) {
-	var o Observer
-	if o.Recorded(1) != nil {
-		t.Error("somebody wants to know about a record although nobody watches")
-	}
-	o.flows.watch(time.Now())
-	o.flows.saw(&wire.Prepare{Seq: 1, Replica: 2}, 2, &pbft.Info{High: 10})
-	durable := o.Recorded(1)
-	o.flows.saw(&wire.Prepare{Seq: 1, Replica: 3}, 3, &pbft.Info{High: 10})
-	durable()
-	if o.Recorded(0) != nil {
-		t.Error("a record about a view belongs to a batch")
-	}
-	var got []string
-	for _, f := range o.flows.watch(time.Now()) {
-		for _, s := range f.Steps {
-			got = append(got, s.What)
-		}
-	}
-	if want := []string{FlowPrepare, FlowRecord, FlowPrepare, FlowDurable}; !slices.Equal(got, want) {
-		t.Errorf("the flow has the steps %v, want %v", got, want)
-	}
-}
 
 // A faulty replica cannot make a chronicle grow; repetitions are counted.
 func TestAChronicleIsBounded(t *testing.T) {

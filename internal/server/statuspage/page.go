@@ -52,7 +52,7 @@ func Handler(cfg Config) http.Handler {
 	handleStatic(mux)
 	picture := func(ctx context.Context) (Picture, error) { return g.picture(ctx), nil }
 	mux.Handle("GET /api/cluster", serveJSON(cfg, picture, nameFilter.picture))
-	diagrams := &diagramSource{replicas: g}
+	diagrams := newDiagramSource(cfg, g.client)
 	mux.Handle("GET /api/diagram", serveJSON(cfg, diagrams.diagram, hasNoNames))
 	return Guard(cfg, mux)
 }

@@ -17,7 +17,10 @@ import (
 	"bfsd/internal/test/kit"
 )
 
-var screenshotFile = flag.String("screenshot", "", "save the status page for the manual in this `file`")
+var (
+	screenshotFile = flag.String("screenshot", "", "save the status page for the manual in this `file`")
+	diagramFile    = flag.String("diagram", "", "save the live diagram for the manual in this `file`")
+)
 
 // paletteSize is the number of colours in the picture. The repository keeps every version of it.
 const paletteSize = 256
@@ -33,7 +36,13 @@ func (b *browser) screenshot(path, dir string) {
 			text.data = text.data.replace("--dir " + %q, "--dir /var/lib/bfsd").replaceAll(%[1]q, "/etc/bfsd");
 		}
 		true`, dir))
-	height := evaluate[int](b, `Math.ceil(document.querySelector("#gateways").getBoundingClientRect().bottom) + 16`)
+	b.savePicture(path, "#gateways")
+}
+
+// savePicture saves the page from its top to the end of the first element that a selector matches.
+func (b *browser) savePicture(path, last string) {
+	b.t.Helper()
+	height := evaluate[int](b, fmt.Sprintf(`Math.ceil(document.querySelector(%q).getBoundingClientRect().bottom) + 16`, last))
 	captured, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	kit.Must(b.t, err)
 	page, err := png.Decode(bytes.NewReader(captured))

@@ -67,18 +67,16 @@ func median(times []time.Duration) (microseconds float64) {
 	return float64(times[len(times)/2].Nanoseconds()) / 1000
 }
 
-// stages are the steps on the way of a call. It needs so many replicas to reach each of them, and a certificate
-// has two records.
+// stages are the steps on the way of a call. It needs so many replicas to reach each of them.
 var stages = []struct {
 	name     string
 	what     string
 	replicas int
-	times    int
 }{
-	{"request", observe.FlowRequest, 1, 1},
-	{"proposed", observe.FlowPrePrepare, 1, 1},
-	{"prepared", observe.FlowRecord, 3, 2},
-	{"prepared-durable", observe.FlowDurable, 3, 2}, // the replies have left
+	{"request", observe.FlowRequest, 1},
+	{"proposed", observe.FlowPrePrepare, 1},
+	{"prepared", observe.FlowRecord, 3},
+	{"prepared-durable", observe.FlowDurable, 3}, // the replies have left
 }
 
 // creator creates files on a cluster of its own.
@@ -113,16 +111,16 @@ func (c *creator) create() error {
 	return err
 }
 
-// follow adds when the latest calls reached each stage. The first time, replicas only begin to take notes.
+// follow adds when the latest calls reached each stage. Replicas time their records only after the first call.
 func (c *creator) follow(reached [][]time.Duration) {
 	c.b.Helper()
 	batches := map[uint64][]observe.Flow{}
 	for _, r := range c.cluster.Replicas {
-		var report observe.Report
-		if err := statuspage.Get(c.b.Context(), http.DefaultClient, "", r.Status, "/api/replica", 1<<20, &report); err != nil {
+		var report observe.Flows
+		if err := statuspage.Get(c.b.Context(), http.DefaultClient, "", r.Status, "/api/flows", 1<<20, &report); err != nil {
 			c.b.Fatal(err)
 		}
-		for _, f := range report.Flows {
+		for _, f := range report.Batches {
 			batches[f.Seq] = append(batches[f.Seq], f)
 		}
 	}
@@ -131,12 +129,9 @@ func (c *creator) follow(reached [][]time.Duration) {
 			for i, stage := range stages {
 				var at []int64 // each replica's time
 				for _, f := range flows {
-					left := stage.times
 					for _, s := range f.Steps {
 						if s.What == stage.what && s.AtUs >= call[0] && s.AtUs <= call[1] {
-							if left--; left == 0 {
-								at = append(at, s.AtUs)
-							}
+							at = append(at, s.AtUs)
 						}
 					}
 				}
