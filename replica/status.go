@@ -85,6 +85,7 @@ func (e *epochNode) coreStatus(info *pbft.Info) observe.Status {
 func (e *epochNode) completeStatus(s *observe.Status, state Snapshot) {
 	peers := e.net.links.Stats().Peers
 	s.Gateways, s.Releases = e.gateways(peers), clientReleases(peers)
+	s.LostGateways = lostGateways(peers)
 	if state != nil {
 		root := state.Root()
 		if e.options.Describe != nil {
@@ -145,6 +146,17 @@ func (n *Node) gateways(peers []transport.PeerStats) []observe.Gateway {
 		}
 	}
 	return list
+}
+
+// lostGateways lists the gateways whose link has ended. A command or a Go program with a gateway's
+// key has no mounts, and is not missed.
+func lostGateways(peers []transport.PeerStats) (ids []uint32) {
+	for _, p := range peers {
+		if p.Peer.Role == wire.RoleClient && p.ServedNFS && !p.Connected {
+			ids = append(ids, p.Peer.ID)
+		}
+	}
+	return ids[:min(len(ids), observe.GatewaysMax)]
 }
 
 // limitGateways shortens a list to observe.GatewaysMax. Open gateways are the last to go.

@@ -105,7 +105,8 @@ func (c deployCmd) examine(p *process, whole bool) ([]doctor.Finding, error) {
 		c.operator().upgradeIfHarmless(p, report)
 		options.Lockouts = func(now doctor.Report) []doctor.Finding { return c.operator().upgradeFindings(p, now) }
 	}
-	return doctor.Examine(p.ctx, options)
+	result, err := doctor.Examine(p.ctx, options)
+	return result.Findings, err
 }
 
 // confirm does not take a script's silence for consent, because these steps cannot be undone.

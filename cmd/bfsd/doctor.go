@@ -32,17 +32,20 @@ func (c doctorCmd) Run(p *process) error {
 		flags := operatorFlags{configFlag: c.configFlag, Timeout: examineTime, keyFlags: c.keyFlags}
 		options.Lockouts = func(report doctor.Report) []doctor.Finding { return flags.upgradeFindings(p, report) }
 	}
-	findings, err := doctor.Examine(p.ctx, options)
+	result, err := doctor.Examine(p.ctx, options)
 	if err != nil {
 		return err
 	}
 	if !c.JSON {
-		c.print(p, findings)
-		printCounts(p, findings)
-	} else if err := p.printJSON(map[string]any{"findings": findings}); err != nil {
+		c.print(p, result.Findings)
+		if result.Health != nil {
+			fmt.Fprintf(p.stdout, "\n%v\n", result.Health)
+		}
+		printCounts(p, result.Findings)
+	} else if err := p.printJSON(result); err != nil {
 		return err
 	}
-	return failedChecks(findings)
+	return failedChecks(result.Findings)
 }
 
 func (c doctorCmd) print(p *process, findings []doctor.Finding) {

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"bfsd/docs"
 	"bfsd/internal/admin/doctor"
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/certs"
@@ -47,7 +48,10 @@ func (f frontendFlags) options(p *process, cluster *config.Cluster, path, keyFil
 	f.TLSDir = cmp.Or(f.TLSDir, filepath.Join(filepath.Dir(keyFile), certs.Dir))
 	frontend := f.frontend()
 	frontend.Copy = clusterdir.RecordedCopy(filepath.Dir(path)).Name
-	return server.Options{Cluster: cluster, Config: path, Frontend: frontend, Metrics: newRegistry(), Log: p.log, Loading: p.loading, Diagnose: doctor.ForPage(path)}
+	return server.Options{
+		Cluster: cluster, Config: path, Frontend: frontend, Metrics: newRegistry(), Log: p.log, Loading: p.loading,
+		Diagnose: doctor.ForPage(path), Manual: docs.Pages,
+	}
 }
 
 // newRegistry returns a registry with the metrics that every process has.

@@ -29,9 +29,9 @@ func TestStatusWatch(t *testing.T) {
 	objects := watchStatus(t, "status", "--config", conf, "--watch", "--interval", "50ms", "--json")
 	lines.await("working, 4 of 4 up, view ", ", primary ")
 	harness.SignalReplica(t, dir, 3, syscall.SIGKILL)
-	lines.await("working, 3 of 4 up, view ", "replica 3 down")
+	lines.await("working, 3 of 4 up, view ", "replica 3 does not answer")
 	harness.SignalReplica(t, dir, 2, syscall.SIGKILL)
-	lines.await("stopped, 2 of 4 up", "replica 2 down; replica 3 down")
+	lines.await("stopped, 2 of 4 up", "replica 2 does not answer; replica 3 does not answer")
 	for {
 		var r harness.Status
 		if err := json.Unmarshal([]byte(objects.next()), &r); err != nil {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"io/fs"
 	"log/slog"
 	"net"
 
@@ -29,7 +30,8 @@ type Options struct {
 
 	Listen   Listen              // opens the ports for peers, NFS and status; nil: the machine's
 	Dial     transport.Dial      // connects to replicas' peer ports; nil: by TCP
-	Diagnose statuspage.Diagnose // nil: the status page has neither findings nor gateways
+	Diagnose statuspage.Diagnose // nil: the status page has no verdict, findings or gateways
+	Manual   fs.FS               // the pages of docs, to which findings refer; may be nil
 
 	// Loading, unless nil, is called before a step that ignores the context, and done after it.
 	// The step survives a crash, so the process may call cleanup and exit meanwhile.
@@ -47,7 +49,7 @@ func (o Options) listen(ctx context.Context, what, addr string) (net.Listener, e
 func (o Options) statusPage(name string, address func() string, load *statuspage.Load, epochs *follow.Keeper) statuspage.Config {
 	return statuspage.Config{
 		Cluster: o.Cluster, Current: func() *config.Cluster { return epochs.Chain().Cluster() },
-		Name: name, Address: address, Log: o.Log, Calls: load, Diagnose: o.Diagnose,
+		Name: name, Address: address, Log: o.Log, Calls: load, Diagnose: o.Diagnose, Manual: o.Manual,
 	}
 }
 

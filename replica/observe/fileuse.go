@@ -75,7 +75,7 @@ func (u *FileUse) limit() uint64 {
 }
 
 func (u *FileUse) String() string {
-	text := fmt.Sprintf("%s, %d of %s", u.space(), u.Files, terminal.Inodes(u.FilesMax))
+	text := fmt.Sprintf("%s, %s of %s files and directories", u.space(), terminal.Grouped(u.Files), terminal.Grouped(u.FilesMax))
 	if len(u.Snapshots) > 0 {
 		text += fmt.Sprintf("; %s of that in %s", terminal.Size(u.SnapshotBytes), terminal.Count(len(u.Snapshots), "snapshot"))
 	}
@@ -103,9 +103,22 @@ func (u *FileUse) Full() bool {
 	return percent(u.Bytes, u.limit()) >= nearlyFull || percent(u.Files, u.FilesMax) >= nearlyFull
 }
 
+// largestWrite is the most bytes that one call writes. It fails as a whole if they do not fit.
+const largestWrite = 1 << 20
+
+// Exhausted reports that writes or new files fail already.
+func (u *FileUse) Exhausted() bool {
+	usable := cmp.Or(u.BytesUsable, u.limit())
+	free := usable - min(u.Bytes, usable)
+	noInodes := u.FilesMax > 0 && u.Files >= u.FilesMax
+	return noInodes || (free < largestWrite && percent(u.Bytes, u.limit()) >= nearlyFull)
+}
+
 // Warning says that space or file numbers are running out, or soon will; "" if not.
 func (u *FileUse) Warning() string {
 	switch {
+	case u.Exhausted():
+		return "the file system is full"
 	case u.Full():
 		return "the file system is nearly full"
 	case u.FullInSeconds > 0:

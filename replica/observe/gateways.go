@@ -17,6 +17,12 @@ type Gateway struct {
 	Stalled bool   `json:"stalled,omitempty"` // it says that its calls get no result
 }
 
+// GatewayName is a gateway's name in the replicated state.
+type GatewayName struct {
+	ID   uint32 `json:"id"`
+	Name string `json:"name"`
+}
+
 // GatewaysMax limits Status.Gateways, because commands refuse a status of more than 64 KiB.
 const GatewaysMax = 256
 

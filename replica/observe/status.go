@@ -58,6 +58,9 @@ type Status struct {
 
 	Gateways []Gateway `json:"gateways"` // linked ones, at most GatewaysMax; nil during a start
 
+	LostGateways  []uint32      `json:"lost_gateways,omitempty"`  // that have served NFS since its start, and have no link now
+	AddedGateways []GatewayName `json:"added_gateways,omitempty"` // by commands, so cluster.toml may lack them; the newest first
+
 	Releases []ClientRelease `json:"releases,omitempty"` // of its clients
 
 	Followers []uint32 `json:"followers,omitempty"` // front ends with a read lease

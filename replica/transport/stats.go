@@ -26,6 +26,7 @@ type PeerStats struct {
 	Knows     string     // its Config.Knows; "" without a link
 	Complaint Complaint  // as the peer says
 	Release   string     // at its last link, such as "0.12"; "" if it has had none, or has no key any more
+	ServedNFS bool       // at its last link; false if Release is ""
 
 	Links               uint64 // total
 	FramesIn, BytesIn   uint64

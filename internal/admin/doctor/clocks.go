@@ -20,6 +20,17 @@ func readClock(unixMs int64, asked time.Time, took time.Duration) clockReading {
 	return clockReading{ahead: time.UnixMilli(unixMs).Sub(asked.Add(took / 2)), precise: took/2 + time.Millisecond}
 }
 
+// clocksAgree reports whether the clocks of two replicas were read, and are certainly within limit
+// of each other. A faulty replica may name any number.
+func (s Report) clocksAgree(a, b uint32, limit time.Duration) bool {
+	if int64(max(a, b)) >= int64(len(s.Replicas)) {
+		return false
+	}
+	first, second := s.Replicas[a].clock, s.Replicas[b].clock
+	read := first.precise > 0 && second.precise > 0
+	return read && (first.ahead-second.ahead).Abs() <= limit-first.precise-second.precise
+}
+
 // clocks compares each clock with the median of all, which f liars cannot move at will, and reports those that are far off. Backups
 // refuse a primary's time that is off by more than limit. apart is the greatest difference between two replicas; 0 if too few answer for a
 // trustworthy median.

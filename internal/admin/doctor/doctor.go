@@ -13,6 +13,7 @@ import (
 
 	"bfsd/internal/base/terminal"
 	"bfsd/internal/cluster/clusterdir"
+	"bfsd/internal/cluster/verdict"
 	"bfsd/replica/config"
 	"bfsd/replica/epoch"
 	"bfsd/replica/wire"
@@ -78,6 +79,7 @@ type examination struct {
 	cluster  *config.Cluster // of the newest epoch
 	machine  machine
 	idle     bool // the replica of this machine does not run here
+	forPage  bool // the reader has typed no command, so advice names none of its flags
 	findings []Finding
 }
 
@@ -94,17 +96,23 @@ func (x *examination) findCoded(code string, s Severity, about, advice, what str
 	x.findings = append(x.findings, Finding{Severity: s, About: about, What: what, Advice: advice, Code: code})
 }
 
+// Result is what doctor --json prints.
+type Result struct {
+	Findings []Finding       `json:"findings"`
+	Health   *verdict.Health `json:"health,omitempty"` // nil if cluster.toml cannot be read
+}
+
 // Examine makes all checks. An error means that they could not run.
-func Examine(ctx context.Context, o Options) ([]Finding, error) {
+func Examine(ctx context.Context, o Options) (Result, error) {
 	x := &examination{Options: o, machine: thisMachine()}
 	observer, err := Observe(o.Config)
 	if err != nil {
 		x.findCoded(badConfig, Wrong, "configuration", "Correct the file, or copy it from a machine where it works.", "%v", err)
-		return x.findings, nil
+		return Result{Findings: x.findings}, nil
 	}
 	if o.Dir != "" { // the replica's own chain counts even if nobody answers
 		if err := clusterdir.LearnNearby(observer.epochs, clusterdir.Chain(o.Dir, observer.file)); err != nil {
-			return nil, err
+			return Result{}, err
 		}
 	}
 	cluster, report := observer.Settled(ctx, o.Timeout)
@@ -113,7 +121,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	x.openFiles()
 	if o.ID != nil {
 		if err := x.replicaUnlessHung(ctx, wire.ReplicaID(*o.ID), report); err != nil {
-			return nil, err
+			return Result{}, err
 		}
 	} else if o.Key != "" {
 		x.key(o.Key)
@@ -122,7 +130,7 @@ func Examine(ctx context.Context, o Options) ([]Finding, error) {
 	x.outdatedFile(report)
 	x.upgrade(report)
 	x.certificates(ctx, report)
-	return x.findings, nil
+	return Result{Findings: x.findings, Health: &report.Health}, nil
 }
 
 // filesTimeout bounds the checks of a replica's files: a key with a passphrase takes a second, and

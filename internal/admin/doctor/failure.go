@@ -68,13 +68,20 @@ func (r *Replica) unreached() bool {
 const (
 	foreignAdvice = "Check that this is the right cluster.toml: bfsd init and bfsd backup restore each make a new cluster. " +
 		"If it is, the addresses in it are wrong or taken. Keep the data directories of both."
-	lookupAdvice = "Check the name servers in /etc/resolv.conf on this machine, or put the replicas' names into /etc/hosts."
-	frozenAdvice = "Look at the process on its machine with ps -o pid,stat,wchan -C bfsd. In state T it is stopped, and kill -CONT continues it. " +
-		"In state D it waits for its disk or for memory: see dmesg. If its network connection is merely saturated, try a longer --timeout."
+	lookupAdvice   = "Check the name servers in /etc/resolv.conf on this machine, or put the replicas' names into /etc/hosts."
 	hungDiskAdvice = "Look for a frozen file system (fsfreeze, a snapshot of its virtual machine), lost network storage, or errors in dmesg. " +
 		"The replica goes on by itself when its disk answers. Keep its store: see docs/recovery.md#a-disk-hangs."
 	hungLoopAdvice = "Look into its log, and on its machine for a lack of memory or for reads that hang (vmstat 1, dmesg). Keep its store."
 )
+
+func (x *examination) frozenAdvice() string {
+	const advice = "Look at the process on its machine with ps -o pid,stat,wchan -C bfsd. In state T it is stopped, and kill -CONT continues it. " +
+		"In state D it waits for its disk or for memory: see dmesg. "
+	if x.forPage {
+		return advice + "Otherwise its network connection may be saturated."
+	}
+	return advice + "If its network connection is merely saturated, try a longer --timeout."
+}
 
 // lookupFaults reports look-ups that failed or were slow, although they hid no replica.
 func (s Report) lookupFaults() []Finding {

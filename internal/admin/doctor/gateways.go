@@ -30,13 +30,42 @@ func (s Report) gateways(cluster *config.Cluster) (list []gateway) {
 			said[g.ID][r.ID] = g
 		}
 	}
+	named := s.withAddedGateways(cluster)
 	for _, id := range slices.Sorted(maps.Keys(said)) {
 		if g, ok := s.agree(said[id], cluster.F()); ok {
-			g.name = cluster.FrontEndName(wire.ClientID(id))
+			g.name = named.FrontEndName(wire.ClientID(id))
 			list = append(list, g)
 		}
 	}
 	return list
+}
+
+// withAddedGateways returns a copy of cluster that also lists the gateways which its file lacks, by
+// the names that f+1 replicas give them. They have no keys.
+func (s Report) withAddedGateways(cluster *config.Cluster) *config.Cluster {
+	witnesses := map[observe.GatewayName]int{}
+	added := map[wire.ClientID]string{}
+	for _, r := range s.Replicas {
+		counted := map[observe.GatewayName]bool{} // a faulty replica may repeat itself
+		for _, g := range r.AddedGateways {
+			if !counted[g] {
+				witnesses[g]++
+			}
+			counted[g] = true
+			if witnesses[g] > cluster.F() {
+				added[wire.ClientID(g.ID)] = g.Name
+			}
+		}
+	}
+	for _, c := range cluster.Clients {
+		delete(added, c.ID)
+	}
+	named := *cluster
+	named.Clients = slices.Clone(cluster.Clients)
+	for _, id := range slices.Sorted(maps.Keys(added)) {
+		named.Clients = append(named.Clients, config.Client{ID: id, Name: added[id]})
+	}
+	return &named
 }
 
 // agree combines the replicas' words about one gateway. Host stays empty if they see it at
@@ -90,7 +119,7 @@ func (s Report) OpenGateways(cluster *config.Cluster) (found []Finding) {
 
 func (g *gateway) about() string { return "gateway " + terminal.Quote(g.name) }
 
-// gatewayFaults reports gateways that are open, or lack links to running replicas.
+// gatewayFaults reports gateways that are open, lack links to running replicas, or have stopped.
 func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {
 	found := s.OpenGateways(cluster)
 	for _, g := range s.gateways(cluster) {
@@ -102,6 +131,16 @@ func (s Report) gatewayFaults(cluster *config.Cluster) []Finding {
 			what += ", so its calls wait"
 		}
 		found = append(found, Finding{Severity: Warning, About: g.about(), What: what, Advice: "If that lasts, run bfsd doctor on its machine: it needs the peer port of every replica."})
+	}
+	for _, g := range s.gatewayRows(cluster) {
+		if g.State != notConnected || !g.MountsHang {
+			continue
+		}
+		name := terminal.Quote(g.Name)
+		found = append(found, Finding{
+			Severity: Warning, About: "gateway " + name, What: "it is not connected any more, so its mounts hang",
+			Advice: "Start it, unless its machine is meant to be off. If it runs, run bfsd doctor there. If it is gone for good: bfsd gateway remove " + name,
+		})
 	}
 	return found
 }

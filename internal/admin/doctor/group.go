@@ -50,35 +50,37 @@ func (x *examination) judge(all Report) {
 	}
 }
 
-// quorum reports the verdict on the group.
+// quorum reports the verdict on the group. Gateways and space have findings of their own.
 func (x *examination) quorum(all Report) {
-	v, needed := &all.Verdict, x.cluster.Quorum()
-	work := fmt.Sprintf("%d of %d replicas work", v.Working, x.cluster.N())
-	reasons := strings.Join(v.Reasons(), "\n")
+	v, summary := &all.Verdict, all.Health.Summary
+	explained := strings.Join(append([]string{summary}, v.Reasons()...), "\n")
 	const keepRunning = "Stop no replica, and delete no store. If this lasts, look into the logs of these members, and see docs/recovery.md#the-mount-hangs."
 	start := all.HowToStart(x.Config)
 	if start != "" {
 		start = "No data are lost meanwhile (see docs/recovery.md#replicas-are-down). If too many are gone for good, see " + wayOut + ". Start the others: " + start
 	}
 	switch {
-	case all.Answering() < needed && start != "":
-		x.find(Wrong, "group", start, "%d of %d replicas work, %d are needed: the file system is unavailable", all.up(), x.cluster.N(), needed)
+	case all.Answering() < x.cluster.Quorum() && start != "":
+		x.find(Wrong, aboutGroup, start, "%s", summary)
 	case !v.Serves():
 		advice := all.StrandedAdvice(x.cluster)
 		if !all.stranded(x.cluster.F()) {
 			advice = strings.TrimSpace(advice + "\n" + start)
 		}
-		x.find(Wrong, "group", cmp.Or(advice, keepRunning), "%s, %d are needed: %s\n%s", work, needed, v.Standstill(), reasons)
+		x.find(Wrong, aboutGroup, cmp.Or(advice, keepRunning), "%s", explained)
 	case len(v.Limits) > 0:
-		x.find(Warning, "group", keepRunning, "%s, %s\n%s", work, mayFail(v), reasons)
+		x.find(Warning, aboutGroup, keepRunning, "%s", explained)
 	case v.Spare == 0 && x.onlyExcusedMissing(&all):
-		x.find(Warning, "group", "Finish the change before another replica fails.", "%s, as many as are needed", work)
+		x.find(Warning, aboutGroup, "Finish the change before another replica fails.", "%s", summary)
 	case v.Spare == 0 && v.Working < x.cluster.N():
-		x.find(Warning, "group", all.missingAdvice(x.cluster), "%s, as many as are needed\n%s", work, reasons)
+		x.find(Warning, aboutGroup, all.missingAdvice(x.cluster), "%s", explained)
 	default:
-		x.ok("group", "%s", work)
+		x.ok(aboutGroup, "%s", summary)
 	}
 }
+
+// aboutGroup is the subject of the finding of quorum.
+const aboutGroup = "group"
 
 const starvedAdvice = "A replica stays behind if its network connection is too narrow, or its disk or CPU too slow. Leave it running: it catches up when users write less. To see who writes: bfsd top"
 
@@ -138,7 +140,7 @@ func (x *examination) reach(all *Report, i int, start string) {
 	case classify(err, false) == unnamed:
 		x.find(Wrong, about, "Correct the name in cluster.toml, or DNS.", "its name does not resolve: %v", err)
 	case v.failure == silent:
-		x.find(Wrong, about, frozenAdvice, "its process hangs, or is very slow: %s accepts connections, but gives no answer within %v", r.Status, x.Timeout)
+		x.find(Wrong, about, x.frozenAdvice(), "its process hangs, or is very slow: %s accepts connections, but gives no answer within %v", r.Status, x.Timeout)
 	case err != nil && v.Up:
 		x.find(Wrong, about, blockedAdvice, "it answers at %s, but not at its peer address %s", r.Status, r.Peer)
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -149,7 +151,7 @@ func (x *examination) reach(all *Report, i int, start string) {
 	case err != nil:
 		x.find(Wrong, about, "Check the network to that machine.", "it cannot be reached: %v", err)
 	case v.Error != "" && all.abandoned(v.ID, x.cluster.F()):
-		x.find(Wrong, about, frozenAdvice, "%s accepts connections, but the others have no connection to it, and it gives no status: %s", r.Peer, v.Error)
+		x.find(Wrong, about, x.frozenAdvice(), "%s accepts connections, but the others have no connection to it, and it gives no status: %s", r.Peer, v.Error)
 	case v.failure == garbled:
 		x.find(Warning, about, "Look into its log, and check that no other program has that port.", "its status page does not work: %s", v.Error)
 	case v.failure == unnamed || v.failure == unresolved:

@@ -164,6 +164,7 @@ func (s Report) seeShared(client uint32) (replicas int) {
 
 // leaseHolders names the front ends that have leases from 2f+1 replicas.
 func (s Report) leaseHolders(cluster *config.Cluster) (names []string) {
+	cluster = s.withAddedGateways(cluster)
 	most := cluster.N() + len(cluster.Clients)
 	granted := func(r *Replica) []uint32 { return r.Followers[:min(len(r.Followers), most)] }
 	for _, id := range listedByMore(s, 2*cluster.F(), granted) {

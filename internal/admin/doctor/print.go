@@ -73,8 +73,8 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	if s.Verdict.Witnessed {
 		view = fmt.Sprintf("view %d, primary %d", s.View, s.Primary)
 	}
-	fmt.Fprintf(w, "%d of %d replicas up, %s; %s%s\n", s.up(), cluster.N(), mayFail(&s.Verdict), view, s.epochSuffix())
-	for _, reason := range s.Verdict.Reasons() {
+	fmt.Fprintf(w, "%d of %d replicas up, %s; %s%s\n", s.up(), cluster.N(), s.Verdict.Margin(), view, s.epochSuffix())
+	for _, reason := range s.Health.Reasons {
 		fmt.Fprintf(w, "  %s\n", reason)
 	}
 	if slices.ContainsFunc(s.Verdict.Replicas, func(r verdict.Replica) bool { return r.Is(verdict.Starved) }) {
@@ -168,57 +168,23 @@ func (s Report) Print(w io.Writer, cluster *config.Cluster, path string) error {
 	for _, found := range slices.Concat(s.otherBeginnings(), s.epochFaults(cluster), s.gatewayFaults(cluster), s.trustedReplicas(), s.lookupFaults(), wrong) {
 		fmt.Fprintf(w, "\n%v\n", found)
 	}
-	for _, said := range s.suspicions() {
+	for _, said := range s.suspicions(cluster) {
 		fmt.Fprintf(w, "\n%s\n", said.text)
 	}
 	return nil
 }
 
-// mayFail describes how many more replicas may fail without interrupting service.
-func mayFail(v *verdict.Verdict) string {
-	switch spare := v.Spare; {
-	case v.Unknown():
-		return "others unknown because look-ups of their names fail"
-	case spare < 0 && v.QuorumOf(verdict.Good):
-		return "but calls wait"
-	case spare < 0:
-		return fmt.Sprintf("%d more needed", -spare)
-	case spare == 0:
-		return "none of them may fail"
-	default:
-		return fmt.Sprintf("%d more may fail", spare)
-	}
-}
-
 // Line summarises the status in one line.
 func (s Report) Line(cluster *config.Cluster) string {
-	var notes []string
-	for id, r := range s.Verdict.Replicas {
-		switch {
-		case r.Is(verdict.Down, verdict.Starting) && s.Replicas[id].failure != silent:
-			notes = append(notes, fmt.Sprintf("replica %d down", id))
-		case s.alone(&s.Replicas[id]):
-			notes = append(notes, fmt.Sprintf("replica %d has no connections", id))
-		case r.Is(verdict.InDoubt):
-			notes = append(notes, fmt.Sprintf("replica %d is in doubt", id))
-		case !r.Is(verdict.Good):
-			notes = append(notes, fmt.Sprintf("replica %d %s", id, r.Why))
-		}
-	}
-	notes = append(notes, s.Verdict.Limits...)
+	notes := slices.Clone(s.Health.Reasons)
 	for _, id := range s.where(func(r *Replica) bool { return r.Up && r.Disk.Low() }) {
 		notes = append(notes, fmt.Sprintf("replica %d has only %s left on its disk", id, terminal.Size(s.Replicas[id].Disk.FreeBytes)))
 	}
-	state := "stopped"
-	switch {
-	case s.Verdict.Serves():
+	state := s.Health.State
+	if state == verdict.Healthy || state == verdict.Degraded {
 		state = "working"
-	case s.Verdict.Paused():
-		state = "paused"
-	case s.Verdict.Unknown():
-		state = "unknown"
 	}
-	for _, said := range s.suspicions() {
+	for _, said := range s.suspicions(cluster) {
 		notes = append(notes, said.text)
 	}
 	if note := s.blockedNote(cluster.F()); note != "" {

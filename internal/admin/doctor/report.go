@@ -27,6 +27,7 @@ type Report struct {
 	Change *Change `json:"change,omitempty"` // in progress
 
 	Verdict verdict.Verdict `json:"verdict"`
+	Health  verdict.Health  `json:"health"`
 }
 
 // Replica is one replica's answer.
@@ -84,6 +85,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 			if why := said.OutsideOf(report.Epoch); why != "" && said.Error == "" {
 				// Its words about others concern another group.
 				said.Up, said.Outside, said.Gateways, said.Followers, said.Suspicions = false, why, nil, nil, nil
+				said.LostGateways, said.AddedGateways = nil, nil
 			}
 			if err := resolve.Trouble(r.Status); err != nil {
 				said.LookupError = terminal.Printable(terminal.ErrorText(err))
@@ -96,6 +98,7 @@ func askAll(ctx context.Context, dial transport.Dial, cluster *config.Cluster, t
 	report.Verdict = Judge(report.Epoch, report.Replicas)
 	report.View = report.Verdict.View
 	report.Primary = uint32(report.View % uint64(cluster.N()))
+	report.Health = report.Verdict.Health(report.circumstances(cluster))
 	return report
 }
 
@@ -107,8 +110,8 @@ func ask(ctx context.Context, dial transport.Dial, token, addr string, timeout t
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var accepted atomic.Bool // an old connection proves nothing: its machine may be off
-	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) { accepted.Store(!c.Reused) }}
+	var accepted atomic.Bool // each request has a new connection
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { accepted.Store(true) }}
 	asked, began := now(), time.Now()
 	status, err := statuspage.NamedStatus(httptrace.WithClientTrace(ctx, trace), dial, token, addr)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"bfsd/internal/base/terminal"
+	"bfsd/replica/config"
 	"bfsd/replica/observe"
 )
 
@@ -17,10 +18,15 @@ type suspicion struct {
 }
 
 // suspicions lists whom the replicas suspect. A faulty replica can add at most one line for each replica and kind of suspicion.
-func (s Report) suspicions() (all []suspicion) {
+func (s Report) suspicions(cluster *config.Cluster) (all []suspicion) {
 	const kinds, longest = 8, 40
 	for _, r := range s.Replicas {
 		for _, x := range r.Suspicions[:min(len(r.Suspicions), kinds*len(s.Replicas))] {
+			// A backup also refuses the time of a proposal that has waited for it, as during an outage.
+			// It cannot tell that from a clock that is behind, but a reading of both clocks can.
+			if x.What == "bad_choice" && s.clocksAgree(r.ID, x.Replica, cluster.Tunables.ClockSkew()) {
+				continue
+			}
 			what := terminal.Printable(x.What)
 			text := fmt.Sprintf("replica %d suspects replica %d: %s (%s%s)", r.ID, x.Replica, what[:min(len(what), longest)], terminal.Count(x.Count, "time"), since(x.LastMs, r.ClockMs))
 			all = append(all, suspicion{r.ID, x.Replica, x.What, text})
@@ -44,7 +50,7 @@ func since(last, now int64) string {
 // harmless explains the suspicions that a correct replica on an unlucky machine causes.
 var harmless = map[string]string{
 	"slow_primary": "Its machine, disk or network was slow, and another replica took over as the primary. Look at its load if that happens again.",
-	"bad_choice":   "Its clock and that of the replica that suspects it differ, or did: timedatectl says whether NTP sets them. After an outage this is normal: a proposal that waited for a quorum is old when others see it.",
+	"bad_choice":   "Its clock and that of the replica that suspects it may differ: timedatectl says whether NTP sets them. After an outage this is normal: a proposal that waited for a quorum is old when others see it.",
 }
 
 const (
@@ -56,7 +62,7 @@ const (
 
 // accused reports suspected replicas.
 func (x *examination) accused(s *Report) {
-	all := s.suspicions()
+	all := s.suspicions(x.cluster)
 	for id := range uint32(len(s.Replicas)) {
 		by := map[uint32]bool{}
 		var grave []string

@@ -2,7 +2,9 @@ package terminal
 
 import (
 	"fmt"
+	"math/big"
 
+	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -24,6 +26,9 @@ func Noun[N Integer](n N, noun string) string {
 	}
 	return english.PluralWord(2, noun, "")
 }
+
+// Grouped formats a number with a comma between each three digits.
+func Grouped(n uint64) string { return humanize.BigComma(new(big.Int).SetUint64(n)) }
 
 // Inodes is Count for things that may be files or directories.
 func Inodes[N Integer](n N) string {

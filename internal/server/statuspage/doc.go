@@ -7,6 +7,9 @@
 // inserted as text, never as markup. The page changes nothing, and loads nothing from elsewhere.
 // Other hosts see names only with a token (names.go).
 //
+// The verdict is that of bfsd status and bfsd doctor: it comes from Diagnose. References in findings
+// lead to the manual, which the same address serves (manual.go).
+//
 // The package knows neither NFS nor the process that serves the page. Start reading at page.go for
 // the served files, or at picture.go for how answers are combined.
 //

@@ -14,7 +14,7 @@ func TestThePageVouchesForNoOtherCluster(t *testing.T) {
 		return report, err
 	}
 	p := newGatherer(Config{Cluster: testCluster(4), Fetch: other}).picture(t.Context())
-	if p.Health != stopped || p.Up != 0 || p.Replicas[0].Health != "foreign" || p.Replicas[0].Role == "primary" {
-		t.Errorf("%s, with %d replicas up: %+v", p.Verdict, p.Up, p.Replicas[0])
+	if p.Up != 0 || p.Replicas[0].Status.Committed != 0 || p.Replicas[0].Role == "primary" {
+		t.Errorf("%s, with %d replicas up: %+v", p.Headline, p.Up, p.Replicas[0])
 	}
 }

@@ -61,18 +61,18 @@ func (g *gatherer) picture(ctx context.Context) Picture {
 	}
 	var busiest *activity.Rates
 	wg.Go(func() { busiest = g.busiest(ctx, cluster) })
-	var diagnosis Diagnosis
-	if g.cfg.Diagnose != nil {
-		diagnosis = g.cfg.Diagnose(ctx, cluster, askTimeout)
-	}
+	diagnosis := g.cfg.diagnose(ctx, cluster)
 	wg.Wait()
 	dropForeign(cluster, answers)
-	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, time.Now())
-	g.last.Server, g.last.Diagnosis = g.cfg.Name, diagnosis
+	g.last = draw(cluster.F(), cluster.Epoch.Number, answers, diagnosis, time.Now())
+	g.last.Server = g.cfg.Name
 	g.last.Busiest = busiest
 	addCaches(g.last.Gateways, cluster.F(), answers)
 	for i, r := range cluster.Replicas {
 		g.last.Replicas[i].Address = r.Peer
+		if r.Status != "" {
+			g.last.Replicas[i].Page = "http://" + r.Status + "/"
+		}
 	}
 	if g.cfg.Calls != nil {
 		g.last.Calls = g.cfg.Calls.Samples()

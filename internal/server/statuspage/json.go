@@ -103,8 +103,9 @@ func dialWithin(timeout time.Duration) resolve.Connect {
 	}
 }
 
-// machineNetwork is http.DefaultTransport with the look-ups of package resolve.
-var machineNetwork = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialWithin(30 * time.Second), IdleConnTimeout: 90 * time.Second}
+// machineNetwork is http.DefaultTransport with the look-ups of package resolve. It keeps no
+// connections, because only a new one tells a frozen process from a machine that is off.
+var machineNetwork = &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dialWithin(30 * time.Second), DisableKeepAlives: true}
 
 // machineClient uses machineNetwork, and follows no redirects.
 func machineClient() *http.Client {

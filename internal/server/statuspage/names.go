@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/server/activity"
 	"bfsd/replica/config"
 	"bfsd/replica/observe"
@@ -99,6 +100,7 @@ func (f nameFilter) snapshots(list []observe.Snapshot) []observe.Snapshot {
 
 func (f nameFilter) status(s observe.Status) observe.Status {
 	s.Machines = f.pseudonyms(s.Machines)
+	s.AddedGateways = editEach(s.AddedGateways, func(g *observe.GatewayName) { g.Name = f.pseudonym(g.Name) })
 	s.Overruled = editEach(s.Overruled, hideText)
 	s.SharedKeys = editEach(s.SharedKeys, func(k *observe.SharedKey) {
 		k.Served = f.pseudonym(k.Served)
@@ -140,6 +142,13 @@ func (f nameFilter) top(r activity.Report) activity.Report {
 
 // picture also hides the replicas' addresses, since a gateway may be in any network.
 func (f nameFilter) picture(p Picture) Picture {
+	p.Circumstances.Gateways = f.pseudonyms(p.Circumstances.Gateways)
+	p.Verdict.Replicas = editEach(p.Verdict.Replicas, func(r *verdict.Replica) {
+		if r.Is(verdict.Down, verdict.Unresolved, verdict.Foreign) { // the reason may quote an error
+			r.Why = "is " + string(r.State)
+		}
+	})
+	p.summarise()
 	p.Snapshots = f.snapshots(p.Snapshots)
 	p.Findings = editEach(p.Findings, func(found *Finding) {
 		*found = Finding{Severity: found.Severity, About: "finding", What: hiddenText, Advice: "Run bfsd doctor."}
@@ -150,7 +159,7 @@ func (f nameFilter) picture(p Picture) Picture {
 		g.NFS = withoutHost(g.NFS)
 	})
 	p.Replicas = editEach(p.Replicas, func(r *Replica) {
-		r.Address = f.pseudonym(r.Address)
+		r.Address, r.Page = f.pseudonym(r.Address), ""
 		r.Status = f.status(r.Status)
 		hideText(&r.Error)
 	})

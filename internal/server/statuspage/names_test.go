@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"bfsd/internal/cluster/verdict"
 	"bfsd/internal/server/activity"
 	"bfsd/internal/test/kit"
 	"bfsd/replica/config"
@@ -29,7 +30,8 @@ type namedReplica struct {
 func newNamedReplica() *namedReplica {
 	return &namedReplica{
 		status: observe.Status{
-			Active: true, Machines: []string{"secret"}, Overruled: []string{"client secret"},
+			AddedGateways: []observe.GatewayName{{ID: 100, Name: "secret"}},
+			Active:        true, Machines: []string{"secret"}, Overruled: []string{"client secret"},
 			SharedKeys: []observe.SharedKey{{Served: "10.66.0.1:1", Refused: "10.66.0.2:1"}},
 			Gateways:   []observe.Gateway{{ID: 100, Host: "10.66.0.3", NFS: "10.66.0.3:12049", Open: true, Refuses: "secret"}},
 			Files:      &observe.FileUse{Snapshots: []observe.Snapshot{{Name: "secret"}}, Surplus: &observe.Surplus{Snapshots: []string{"secret"}}},
@@ -61,7 +63,10 @@ func namedAddress(cluster *config.Cluster) http.Handler {
 		return report, nil
 	}
 	cfg.Diagnose = func(context.Context, *config.Cluster, time.Duration) Diagnosis {
+		v := verdict.Judge(0, make([]*observe.Status, 4))
+		v.Replicas[3].Why = "does not answer: secret.example is unknown"
 		return Diagnosis{
+			Verdict: v, Circumstances: verdict.Circumstances{Gateways: []string{"secret"}},
 			Findings: []Finding{{Severity: "wrong", About: "secret", What: "secret", Advice: "secret"}},
 			Gateways: []Gateway{{ID: 100, Name: "secret", Host: "10.66.0.3", NFS: "10.66.0.3:12049"}},
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"embed"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"path"
@@ -21,7 +22,8 @@ type Config struct {
 	Fetch   Fetch         // nil: query the replicas' status addresses by HTTP
 	Address func() string // host:port of the page, whose name requests may use like those in Cluster; may be nil
 
-	Diagnose Diagnose // nil: the page has neither findings nor gateways
+	Diagnose Diagnose // nil: the page has no verdict, findings or gateways
+	Manual   fs.FS    // the pages of docs, to which findings refer; may be nil
 
 	Current func() *config.Cluster // returns Cluster in the newest epoch; nil: it never changes
 }

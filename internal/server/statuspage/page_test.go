@@ -126,7 +126,7 @@ func TestReplicasAreAskedSeldom(t *testing.T) {
 		if err := json.Unmarshal(ask(h, http.MethodGet, "localhost", "/api/cluster").Body.Bytes(), &p); err != nil {
 			t.Fatal(err)
 		}
-		if asked != 2 || p.Up != 3 || p.Replicas[3].Health != down || p.Health != degraded {
+		if asked != 2 || p.Up != 3 || p.Replicas[3].Up {
 			t.Errorf("asked %d times: %+v", asked, p)
 		}
 	})

@@ -1,9 +1,6 @@
 package statuspage
 
 import (
-	"cmp"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -25,10 +22,9 @@ type Picture struct {
 	N         int                `json:"n"`
 	F         int                `json:"f"`
 	Up        int                `json:"up"`
-	View      uint64             `json:"view"` // reached by at least f+1 replicas
-	Primary   uint64             `json:"primary"`
-	Health    string             `json:"health"` // good, degraded, stopped
-	Verdict   string             `json:"verdict"`
+	View      *uint64            `json:"view"` // reached by at least f+1 replicas; nil if too few tell
+	Health    verdict.Condition  `json:"health"`
+	Headline  string             `json:"verdict"`
 	Room      string             `json:"room"`      // how full the file system is; "" if unknown
 	Snapshots []observe.Snapshot `json:"snapshots"` // as f+1 replicas report them
 	Replicas  []Replica          `json:"replicas"`
@@ -41,6 +37,7 @@ type Picture struct {
 type Replica struct {
 	ID          int                  `json:"id"`
 	Address     string               `json:"address"` // for peers, as in cluster.toml
+	Page        string               `json:"page"`    // the URL of its status page; "" if it has none
 	Up          bool                 `json:"up"`
 	Error       string               `json:"error,omitempty"`
 	Role        string               `json:"role"`   // primary, backup
@@ -53,13 +50,6 @@ type Replica struct {
 	Load        []observe.LoadSample `json:"load"`
 }
 
-// Values of Picture.Health.
-const (
-	good     = "good"
-	degraded = "degraded"
-	stopped  = "stopped"
-)
-
 // outside has the health of replicas that answer, but count for no quorum.
 var outside = map[observe.Outside]string{
 	observe.OutsideJoining: "joining",
@@ -68,35 +58,20 @@ var outside = map[observe.Outside]string{
 	observe.OutsideAhead:   "in an unproven epoch",
 }
 
-// foreignError is the error of an answer that came from another cluster or replica.
-type foreignError struct{ error }
-
 // dropForeign replaces the answers that are not those of the cluster's replicas by errors.
 func dropForeign(cluster *config.Cluster, answers []answer) {
 	for id := range answers {
 		if err := verdict.CheckIdentity(&answers[id].report.Status, cluster, id); err != nil {
-			answers[id] = answer{err: foreignError{err}}
+			answers[id] = answer{err: err}
 		}
 	}
 }
 
 // draw combines the answers. now is the time of this process's clock.
-func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
-	p := Picture{AtMs: now.UnixMilli(), Epoch: epoch, N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
-	statuses := make([]*observe.Status, len(answers))
+func draw(f int, epoch uint64, answers []answer, d Diagnosis, now time.Time) Picture {
+	p := Picture{Diagnosis: d, AtMs: now.UnixMilli(), Epoch: epoch, N: len(answers), F: f, Replicas: make([]Replica, len(answers))}
+	v := &d.Verdict
 	for i := range answers {
-		if answers[i].err == nil {
-			statuses[i] = &answers[i].report.Status
-		}
-	}
-	v := verdict.Judge(epoch, statuses)
-	for i := range answers {
-		if verdict.NameServiceFailed(answers[i].err) {
-			v.Replicas[i].State = verdict.Unresolved
-		}
-		if _, foreign := errors.AsType[foreignError](answers[i].err); foreign {
-			v.Replicas[i].State = verdict.Foreign
-		}
 		p.Replicas[i] = one(i, epoch, &answers[i], v.Replicas[i].State)
 		if p.Replicas[i].Up {
 			p.Up++
@@ -104,13 +79,12 @@ func draw(f int, epoch uint64, answers []answer, now time.Time) Picture {
 			answers[i].report = observe.Report{} // its events concern another group
 		}
 	}
-	p.View = v.View
-	p.Primary = p.View % uint64(p.N)
 	if v.Witnessed {
-		p.Replicas[p.Primary].Role = "primary"
+		p.View = new(v.View)
+		p.Replicas[v.View%uint64(p.N)].Role = "primary"
 	}
 	p.compare(v.Committed)
-	p.summarise(&v)
+	p.summarise()
 	if files := p.files(); files != nil {
 		p.Room, p.Snapshots = files.String(), files.Snapshots
 	}
@@ -134,6 +108,7 @@ func one(i int, epoch uint64, a *answer, state verdict.State) Replica {
 	s.ID, s.Root, s.StableRoot, s.Durability, s.Version = uint32(i), clip(s.Root), clip(s.StableRoot), clip(s.Durability), clip(s.Version)
 	s.Epoch = nil          // the findings have what f+1 replicas say of it
 	s.OtherBeginning = nil // and so has the verdict of this
+	s.LostGateways, s.AddedGateways = nil, nil
 	s.Damage, s.Suspicions, s.Linked = atMost(s.Damage, 8), atMost(s.Suspicions, 64), atMost(s.Linked, 16)
 	for k := range s.Damage {
 		s.Damage[k] = clip(s.Damage[k])
@@ -179,44 +154,11 @@ func (p *Picture) compare(committed uint64) {
 	}
 }
 
-// spelledOut has the states whose names say too little in a sentence.
-var spelledOut = map[verdict.State]string{
-	verdict.Starved:      "receiving less than users write",
-	verdict.Unresolved:   "hidden by a failed look-up of its name",
-	verdict.Foreign:      "not the one that answers at its address",
-	verdict.Differs:      "in another state than the others",
-	verdict.Suspected:    "suspected by several others",
-	verdict.Contradicted: "accused of wrong replies by a gateway",
-
-	verdict.OtherBeginning: "of another beginning of this cluster (keep its disk, and read " + observe.BegunTwiceManual + ")",
-}
-
-// summarise puts the verdict into words.
-func (p *Picture) summarise(v *verdict.Verdict) {
-	var troubled []string
-	for id, r := range v.Replicas {
-		if !r.Is(verdict.Good) {
-			troubled = append(troubled, fmt.Sprintf("replica %d is %s", id, cmp.Or(spelledOut[r.State], p.Replicas[id].Health)))
-		}
-	}
-	troubled = append(troubled, v.Limits...)
-	short := fmt.Sprintf("%d of %d replicas work, %d are needed.", v.Working, p.N, 2*p.F+1)
-	switch {
-	case len(troubled) == 0:
-		p.Health, p.Verdict = good, fmt.Sprintf("Good: all %d replicas work, any %d may fail.", p.N, v.Spare)
-		return
-	case v.Serves():
-		p.Health, p.Verdict = degraded, fmt.Sprintf("Working, with %d of %d replicas; %d more may fail.", v.Working, p.N, v.Spare)
-	case v.Unknown():
-		p.Health, p.Verdict = degraded, "Unknown: this machine cannot ask enough replicas."
-	case v.Paused():
-		p.Health, p.Verdict = degraded, "Paused: "+short
-	case v.QuorumOf(verdict.Good):
-		p.Health, p.Verdict = stopped, "Stopped."
-	default:
-		p.Health, p.Verdict = stopped, "Stopped: "+short
-	}
-	p.Verdict += " " + strings.ToUpper(troubled[0][:1]) + strings.Join(troubled, ", ")[1:] + "."
+// summarise sets the headline from the diagnosis.
+func (p *Picture) summarise() {
+	health := p.Verdict.Health(p.Circumstances)
+	health.Reasons = editEach(health.Reasons, func(reason *string) { *reason = clip(*reason) })
+	p.Health, p.Headline = health.State, health.String()
 }
 
 // Moment is an event, with the replicas that report it.

@@ -19,6 +19,9 @@ import (
 // Serve serves the page, the metrics and mux's handlers on l until ctx ends, all behind the page's guard.
 func Serve(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config, metrics *prometheus.Registry) error {
 	mux.Handle("/", Handler(page))
+	if page.Manual != nil {
+		mux.Handle("GET /docs/{page}", manualHandler(page.Manual))
+	}
 	return ServeMetrics(ctx, l, mux, page, metrics)
 }
 

@@ -26,7 +26,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.open("http://" + status + "/")
 	const healths = `[...document.querySelectorAll("#replicas tr")].map(r => r.children[2].innerText).join(" ")`
 	b.await("four good replicas", healths+` === Array(4).fill("good").join(" ")`)
-	b.await("the verdict", `document.querySelector("#verdict.good")?.innerText.startsWith("Good: all 4 replicas work, any 1 may fail.")`)
+	b.await("the verdict", `document.querySelector("#verdict.good")?.innerText.startsWith("Good: 4 of 4 replicas work, 1 more may fail.")`)
 	b.await("throughput and latency over time", `["throughput", "latency", "calls", "times"].every(id => document.querySelector("#" + id + " polyline")?.points.length > 3)`)
 
 	b.await("how full the file system is", `/^\d.* of .* used \(0 %\), .* files and directories; .* in \d+ snapshots$/.test(document.querySelector("#room").innerText)`)
@@ -35,7 +35,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	b.await("the gateway", fmt.Sprintf(`/^gateway\tconnected\t.+\t%s\tits own machine\t0 1 2 3/.test(document.querySelector("#gateways").innerText)`, front))
 	b.await("the gateway's cache", `/\t[1-9]\d* %\t\d+$/.test(document.querySelector("#gateways tr").innerText)`)
 	b.await("the busiest machine", `/^gateway\t[\d.]+\t[1-9]/.test(document.querySelector("#busiest").innerText)`)
-	b.await("the snapshots", `/before-upgrade.*end-of-quarter/s.test(document.querySelector("#snapshots").innerText)`)
+	b.await("the snapshots", `/end-of-quarter.*before-upgrade/s.test(document.querySelector("#snapshots").innerText)`)
 
 	// On a busy machine the group may have left view 0 already, and may change views again.
 	before := s.Status(dir)
@@ -49,7 +49,7 @@ func TestTheStatusPageIsRightDuringACrashOfThePrimary(t *testing.T) {
 	others := left[0] + ", " + left[1] + " and " + left[2]
 	harness.SignalReplica(t, dir, dead, syscall.SIGKILL)
 	b.await("the dead primary", fmt.Sprintf(`document.querySelector('#replicas tr[data-replica="%d"] .health')?.innerText === "down"`, dead))
-	b.await("the verdict", fmt.Sprintf(`/^Working, with 3 of 4 replicas; 0 more may fail. Replica %d is down.$/.test(document.querySelector("#verdict.degraded")?.innerText)`, dead))
+	b.await("the verdict", fmt.Sprintf(`/^Degraded: 3 of 4 replicas work, as many as are needed. Replica %d does not answer.$/.test(document.querySelector("#verdict.degraded")?.innerText)`, dead))
 	b.await("doctor's advice, before all else", fmt.Sprintf(`/replica %d: nobody listens at .*Start it: .*bfsd replica .* --id %[1]d/s.test(document.querySelector("main > :first-child li.wrong")?.innerText)`, dead))
 	var after harness.Status
 	harness.Await(t, "another primary", func() bool { after = s.Status(dir); return after.Primary != dead && after.View > before.View }, func() string { return fmt.Sprintf("%+v", after) })

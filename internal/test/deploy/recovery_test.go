@@ -334,7 +334,7 @@ func (r *rescuer) fullDisk() {
 
 func (r *rescuer) fullFiles() {
 	r.do("bfsd resize --max-bytes 6656KiB")
-	r.await("bfsd status | grep 'nearly full'")
+	r.await("bfsd status | grep -E 'the file system is (nearly )?full'")
 	r.types(r.next("The file system is full"), "SIZE", "64MiB")
 	r.write("/home/more", r.files["/home/large"])
 	r.compare()

@@ -96,7 +96,7 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 			data = data[:len(data)/16]
 		}
 	}
-	says(t, u.bfsd("status"), "nearly full")
+	says(t, u.bfsd("status"), "the file system is full")
 	began := time.Now()
 	diff := u.bfsd("snapshot diff evening")
 	if t.Logf("the diff takes %v", time.Since(began)); strings.Count(diff, "renamed ") != files || strings.Count(diff, "changed ") != files+files/50+1 {

@@ -15,7 +15,7 @@ var layers = [][]string{
 	{"internal/client", "files"},
 	{"internal/server"},
 	{"internal/admin", "deploy"},
-	{"cmd"},
+	{"cmd", "docs"},
 	{"internal/test", "bench"},
 }
 

@@ -1,5 +1,5 @@
 "use strict";
-// While it is visible, the page requests the cluster's state from its own server once a second.
+// The page requests the cluster's state from its own server once a second, and less often while it is hidden.
 
 const byId = id => document.getElementById(id);
 
@@ -26,7 +26,7 @@ const words = new Map(Object.entries({
   refused: "a proposal was refused",
   equivocation: "contradictory proposals",
   "bad new view": "an invalid change of primary",
-  "bad choice": "a proposal with a wrong time or feature level",
+  "bad choice": "a proposal that was too old, or had a wrong time or feature level",
   "bad proposal": "an oversized proposal",
   "diverging checkpoint": "a state that differs from the others'",
   "in doubt": "voting paused, as earlier votes may be lost",
@@ -46,37 +46,33 @@ function describe(m) {
   switch (m.event) {
     case "view change": return `${by} asked for a new primary (view ${m.view}): ${plain(m.reason)}${times}`;
     case "new view": return `view ${m.view} began, replica ${m.about} leads (reported by ${by})`;
+    case "bad choice": return `${by} refused a proposal of replica ${m.about}${times}: it was too old, as after an outage, or had a wrong time or feature level`;
     case "link lost": return `${by} lost the connection to replica ${m.about}`;
     case "link back": return `${by} ${m.by.length > 1 ? "have" : "has"} a connection to replica ${m.about} again`;
     default: return `${plain(m.event)}${m.about >= 0 ? ` by replica ${m.about}` : ""} (reported by ${by})${times}`;
   }
 }
 
-let findingsShown;
-
-function showFindings(picture) {
-  const findings = picture.findings || [], ul = byId("findings"), now = JSON.stringify([findings, picture.health]);
-  if (now === findingsShown) return; // somebody may be selecting a command to copy it
-  findingsShown = now;
-  ul.replaceChildren();
+function showFindings(ul, picture) {
+  const findings = picture.findings || [];
   for (const f of findings) {
     const li = el(ul, "li", { class: f.severity });
     el(li, "span", { class: "severity" }, f.severity);
     const [title, ...details] = f.what.split("\n");
     el(li, "strong", {}, `${f.about}: ${title}`);
     for (const line of details) el(li, "p", {}, line.replace(/(?<=suspects replica \d+: )\w+/, plain).replace("(1 time", "(once"));
-    el(li, "p", {}, f.advice);
+    for (const line of f.advice.split("\n")) advise(el(li, "p"), line);
   }
   if (!findings.length && picture.health === "good") el(ul, "li", { class: "ok" }, "Nothing needs attention.");
 }
+
+const grouped = n => n.toLocaleString("en");
 
 function diskText(disk) {
   return `${size(disk.bytes)}, sync ${disk.sync_longest_ms > 0 ? `${disk.sync_ms.toFixed(1)} ms` : "-"}`;
 }
 
-function showReplicas(picture) {
-  const body = byId("replicas");
-  body.replaceChildren();
+function showReplicas(body, picture) {
   for (const r of picture.replicas) {
     const s = r.status, row = el(body, "tr", { class: `${r.role} ${r.up ? "up" : "down"}`, "data-replica": r.id });
     el(row, "td", {}, r.role === "primary" ? `${r.id} (primary)` : String(r.id));
@@ -95,21 +91,20 @@ function showReplicas(picture) {
     el(row, "td", { title: r.disk || "" }, s.disk ? diskText(s.disk) : s.durability === "memory" ? "memory only" : "");
     el(row, "td", {}, (s.linked || []).join(" ") || "nobody");
     el(row, "td", { class: "number view" }, `${s.view}${s.active || hung ? "" : " (not begun)"}`);
-    el(row, "td", { class: "number" }, String(s.committed));
-    el(row, "td", { class: "number", title: `root at the checkpoint: ${s.stable_root}, now: ${s.root}` }, String(s.stable));
+    el(row, "td", { class: "number" }, grouped(s.committed));
+    el(row, "td", { class: "number", title: `root at the checkpoint: ${s.stable_root}, now: ${s.root}` }, grouped(s.stable));
   }
 }
 
-function showGateways(picture) {
-  const gateways = picture.gateways || [], body = byId("gateways");
-  body.replaceChildren();
+function showGateways(body, picture) {
+  const gateways = picture.gateways || [];
   for (const g of gateways) {
     const row = el(body, "tr");
     el(row, "td", {}, g.name);
-    el(el(row, "td"), "span", { class: g.state === "connected" ? "health good" : "health" }, g.state);
+    el(el(row, "td"), "span", { class: `health ${g.mounts_hang ? "down" : g.state === "connected" ? "good" : "idle"}` }, g.state);
     for (const text of [g.host, g.nfs, g.clients, (g.linked || []).join(" ")]) el(row, "td", {}, text);
     el(row, "td", { class: "number" }, g.cached === null ? "-" : `${Math.floor(100 * g.cached)} %`);
-    el(row, "td", { class: "number" }, String(g.recalls ?? "-"));
+    el(row, "td", { class: "number" }, grouped(g.recalls ?? "-"));
   }
   if (!gateways.length) el(el(body, "tr"), "td", { colspan: 8 }, "none");
 }
@@ -121,10 +116,9 @@ function size(bytes) {
   return `${(bytes / 2 ** (10 * unit)).toFixed(unit ? 1 : 0)} ${units[unit]}`;
 }
 
-function showBusiest({ busiest }) {
-  const rows = [...busiest?.rows ?? []], body = byId("busiest");
+function showBusiest(body, { busiest }) {
+  const rows = [...busiest?.rows ?? []];
   if (busiest && Object.values(busiest.others).some(Boolean)) rows.push({ gateway: "(others)", ...busiest.others });
-  body.replaceChildren();
   for (const r of rows) {
     const row = el(body, "tr");
     for (const name of [r.gateway, r.machine || "-"]) el(row, "td", {}, name.replace(/\p{C}/gu, "?")); // some would reverse the text
@@ -134,13 +128,14 @@ function showBusiest({ busiest }) {
   if (!rows.length) el(el(body, "tr"), "td", { colspan: 7 }, busiest ? "none" : "unknown: too few replicas give their counts");
 }
 
-function showSnapshots(picture) {
-  const snapshots = picture.snapshots || [], body = byId("snapshots");
-  body.replaceChildren();
-  if (!snapshots.length) el(el(body, "tr"), "td", { colspan: 5 }, picture.health === "stopped" ? "unknown" : "none");
+// The snapshots arrive oldest first, and are shown newest first.
+function showSnapshots(body, picture) {
+  const snapshots = picture.snapshots || [];
+  if (!snapshots.length) el(el(body, "tr"), "td", { colspan: 5 }, picture.view === null ? "unknown" : "none");
   let sum = 0;
   for (const s of snapshots) {
     const row = el(body, "tr");
+    body.prepend(row);
     sum += s.bytes;
     el(row, "td", {}, s.name);
     el(row, "td", {}, new Date(s.taken_ms).toLocaleString());
@@ -150,9 +145,8 @@ function showSnapshots(picture) {
   }
 }
 
-function showTimeline(picture) {
-  const moments = picture.timeline || [], ol = byId("timeline");
-  ol.replaceChildren();
+function showTimeline(ol, picture) {
+  const moments = picture.timeline || [];
   drawStrip(picture.at_ms, moments, kind);
   for (const m of moments) {
     const li = el(ol, "li", { class: kind(m) });
@@ -187,21 +181,57 @@ function showLoad(picture) {
   }
 }
 
+function showHeadline(health, text) {
+  document.title = `bfsd: ${health}`;
+  byId("verdict").className = health;
+  setText("verdict", text);
+}
+
+let shown; // the last picture, and when it came by this browser's clock
+
 function show(picture) {
-  byId("verdict").textContent = picture.verdict;
-  byId("view").textContent = `${picture.epoch ? `epoch ${picture.epoch}, ` : ""}view ${picture.view}`;
-  byId("verdict").className = picture.health;
-  byId("room").textContent = picture.room;
-  byId("server").textContent = picture.server;
-  byId("asof").textContent = new Date(picture.at_ms).toLocaleString();
-  document.title = `bfsd: ${picture.health}`;
-  showFindings(picture);
-  showReplicas(picture);
-  showGateways(picture);
-  showBusiest(picture);
+  shown = { picture, at: Date.now() };
+  document.body.classList.remove("outdated");
+  byId("lost").hidden = true;
+  showHeadline(picture.health, picture.verdict);
+  setText("view", `${picture.epoch ? `epoch ${picture.epoch}, ` : ""}view ${picture.view ?? "unknown"}`);
+  setText("room", picture.room);
+  setText("snapshot-count", picture.snapshots?.length > 1 ? `${picture.snapshots.length}, the newest first; ` : "");
+  setText("server", picture.server);
+  setText("asof", new Date(picture.at_ms).toLocaleString());
+  update("findings", showFindings, picture);
+  update("replicas", showReplicas, picture);
+  update("gateways", showGateways, picture);
+  update("busiest", showBusiest, picture);
+  update("snapshots", showSnapshots, picture);
+  update("timeline", showTimeline, picture);
   showLoad(picture);
-  showSnapshots(picture);
-  showTimeline(picture);
+}
+
+function age(ms) {
+  const s = Math.round(ms / 1000);
+  return s < 120 ? `${s} s` : s < 7200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3600)} hours`;
+}
+
+function explainLoss(box, reason) {
+  el(el(box, "p"), "strong", {}, `The process that serves this page ${reason}.`);
+  if (shown) el(box, "p", {}, `The values below are ${age(Date.now() - shown.at)} old.`);
+  const advice = el(box, "p");
+  advise(advice, "The other members may still work. To find out, run bfsd doctor");
+  const others = (shown?.picture.replicas ?? []).filter(r => r.page && r.page !== `${location.origin}/`);
+  others.forEach((r, i) => {
+    advice.append(i ? ", " : ", or open the page of ");
+    el(advice, "a", { href: r.page + location.hash }, `replica ${r.id}`);
+  });
+  advice.append(".");
+}
+
+function showLoss(reason) {
+  document.body.classList.add("outdated");
+  byId("lost").hidden = false;
+  showHeadline("unknown", "Unknown: this page gets no answer.");
+  update("lost", explainLoss, reason);
+  byId("findings").replaceChildren();
 }
 
 async function look() {
@@ -210,23 +240,23 @@ async function look() {
     const token = new URLSearchParams(location.hash.slice(1)).get("token");
     const headers = token ? { Authorization: `Bearer ${token}` } : {};
     const answer = await fetch("api/cluster", { headers, cache: "no-store", signal: AbortSignal.timeout(5000) });
-    if (!answer.ok) throw new Error(`it answers ${answer.status}`);
-    show(await answer.json());
-  } catch (e) {
-    byId("verdict").textContent = `The process that serves this page does not answer (${e.message}). The data below are outdated.`;
-    byId("verdict").className = "lost";
-    byId("findings").replaceChildren();
-    findingsShown = undefined;
+    if (answer.ok) show(await answer.json());
+    else showLoss(`answers with error ${answer.status}`);
+  } catch {
+    showLoss("does not answer");
   }
 }
 
+// A hidden tab goes on, because its title is still in sight.
 async function watch() {
   for (;;) {
-    if (!document.hidden) await look();
-    await new Promise(again => setTimeout(again, 1000));
+    await look();
+    await new Promise(again => {
+      setTimeout(again, document.hidden ? 10000 : 1000);
+      document.onvisibilitychange = again;
+    });
   }
 }
 
 keepToken("diagram-link");
-document.addEventListener("visibilitychange", () => { if (!document.hidden) look(); });
 watch();
