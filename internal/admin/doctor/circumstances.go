@@ -11,6 +11,7 @@ func (s Report) circumstances(cluster *config.Cluster) verdict.Circumstances {
 		Stale:       s.Stale(cluster.F()),
 		PrimaryLost: s.primaryLost(cluster.F()),
 		Full:        s.Vouch(func(r *Replica) bool { return r.Up && r.Files != nil && r.Files.Exhausted() }),
+		NearlyFull:  s.Vouch(func(r *Replica) bool { return r.Up && r.Files != nil && r.Files.Full() }),
 	}
 	for _, g := range s.gatewayRows(cluster) {
 		if g.MountsHang {

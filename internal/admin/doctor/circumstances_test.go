@@ -15,6 +15,9 @@ func TestTheHeadlineTellsOfUsersTroubleOnTheWordOfTwo(t *testing.T) {
 		"the file system is full": func(s *observe.Status) {
 			s.Files = &observe.FileUse{Bytes: 1<<30 - 4096, BytesMax: 1 << 30, FilesMax: 100}
 		},
+		"the file system is nearly full": func(s *observe.Status) {
+			s.Files = &observe.FileUse{Bytes: 1000 << 20, BytesMax: 1 << 30, FilesMax: 100}
+		},
 		"gateway office does not reach the replicas": func(s *observe.Status) {
 			s.LostGateways = []uint32{200, 200}
 			s.AddedGateways = []observe.GatewayName{{ID: 200, Name: "office"}, {ID: 200, Name: "office"}}

@@ -14,7 +14,7 @@ type Condition string
 // The conditions.
 const (
 	Healthy  Condition = "good"
-	Degraded Condition = "degraded" // it serves, but has lost a replica or a gateway, or is full
+	Degraded Condition = "degraded" // it serves, but has lost a replica or a gateway, or lacks space
 	Paused   Condition = "paused"   // calls wait, for reasons that normally pass by themselves
 	Stopped  Condition = "stopped"
 	Unknown  Condition = "unknown" // to the machine that asks
@@ -34,6 +34,7 @@ type Circumstances struct {
 	Stale       bool     // the replicas have changed, and the machine that asks cannot follow
 	PrimaryLost bool     // the other replicas get no proposals from it
 	Full        bool     // writes or new files fail for lack of space
+	NearlyFull  bool     // large files may fail already
 	Gateways    []string // the names of those whose mounts hang
 }
 
@@ -48,6 +49,8 @@ func (v *Verdict) Health(c Circumstances) Health {
 	}
 	if c.Full {
 		h.Reasons = append(h.Reasons, "the file system is full, so writes fail")
+	} else if c.NearlyFull {
+		h.Reasons = append(h.Reasons, "the file system is nearly full")
 	}
 	for _, name := range c.Gateways {
 		h.Reasons = append(h.Reasons, fmt.Sprintf("gateway %s does not reach the replicas, so its mounts hang", terminal.Quote(name)))

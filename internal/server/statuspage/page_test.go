@@ -76,6 +76,7 @@ func TestThePageMakesNoMarkupOfText(t *testing.T) {
 	for path, forbidden := range map[string]string{
 		"/page.js": `innerHTML|outerHTML|insertAdjacent|document\.write|eval\(|Function\(|setTimeout\("|srcdoc|createContextualFragment`,
 		"/draw.js": `innerHTML|outerHTML|insertAdjacent|document\.write|eval\(|Function\(|setTimeout\("|srcdoc|createContextualFragment`,
+		"/text.js": `innerHTML|outerHTML|insertAdjacent|document\.write|eval\(|Function\(|setTimeout\("|srcdoc|createContextualFragment`,
 		"/":        `<script>|<style|style=| on[a-z]+=|javascript:`,
 	} {
 		body := ask(h, http.MethodGet, "localhost", path).Body.String()
