@@ -1,5 +1,5 @@
 // Package statuspage is a web page for monitoring a cluster: what bfsd doctor finds, replicas,
-// gateways, snapshots, load, recent events and the messages of one request. Every replica and every
+// gateways, snapshots, load and recent events. Every replica and every
 // gateway serves it. While somebody watches, the serving process queries the replicas at their
 // status addresses, so a browser needs only one address.
 //
@@ -16,7 +16,11 @@
 // # Reasons
 //
 // The Content-Security-Policy allows no address but the page's own. Numbers that compare replicas
-// are medians, or what f+1 say. Messages are traced only while somebody looks
-// (replica/observe/flow.go). All replicas trace the same batches, chosen by number, so one picture
-// results under any load.
+// are medians, or what f+1 say.
+//
+// # The diagram
+//
+// The page at /diagram draws the messages of the latest request and view change. Each replica
+// records them always (replica/observe/flow.go). diagram.go chooses one that f+1 replicas report
+// alike, sighting.go checks their reports, and exchange.go matches sent messages with received ones.
 package statuspage

@@ -128,8 +128,8 @@ func (d *diagramSite) checkLayout() {
 
 const (
 	requestKinds = "request pre-prepare prepare commit reply"
-	// With durability disk the primary sends PREPAREs, too. A client whose calls are slow, as on a
-	// busy machine, sends its request to all.
+	// With durability disk the primary sends PREPAREs, too. A client sends samples and slow
+	// requests to all.
 	fourReplicas  = "[1-4] 3 12 12 4"
 	threeReplicas = "[1-3] [02] [46] 6 3" // a NEW-VIEW may carry the batch over
 )
@@ -163,10 +163,8 @@ func TestTheDiagramFollowsARequestAndAViewChange(t *testing.T) {
 	d.await("no file's name", `!(document.body.textContent + JSON.stringify(diagram)).includes("secret")`)
 	d.checkLegend()
 	d.checkLayout()
-	if *diagramFile != "" {
-		d.resize(900)
-		d.awaitRefreshes(1)
-		d.savePicture(*diagramFile, ".legend")
+	if path := *diagramFile; path != "" {
+		d.saveUsualRequest(path)
 	}
 
 	d.click("#pause")
@@ -185,6 +183,26 @@ func TestTheDiagramFollowsARequestAndAViewChange(t *testing.T) {
 	d.up.Stop()
 	d.awaitText("#notice", "^The process that serves this page does not answer")
 	d.await("a faded picture and a new title", `getComputedStyle(flow).opacity < 1 && document.title === "bfsd: no answer"`)
+}
+
+// saveUsualRequest saves a picture of the usual case: the request goes to the primary alone, and
+// the replies that the client needs leave before their senders' COMMITs.
+func (d *diagramSite) saveUsualRequest(path string) {
+	d.t.Helper()
+	const isUsual = `(() => {
+		const of = what => diagram.request.messages.filter(m => m.what === what);
+		const early = of("reply").filter(r => of("commit").some(c => c.from === r.from && c.sent > r.sent));
+		return of("request").length === 1 && early.length === 4 && of("commit").every(c => c.sent > early[2].sent);
+	})()`
+	d.resize(900)
+	tries := 0
+	harness.Await(d.t, "a usual request", func() bool {
+		tries++
+		d.mkdir(fmt.Sprint("usual", tries))
+		d.awaitRefreshes(2)
+		return evaluate[bool](d.browser, isUsual)
+	}, func() string { return fmt.Sprint(tries, " unusual ones") })
+	d.savePicture(path, ".legend")
 }
 
 // checkLegend fails the test unless the visible legend has the colour of each arrow.
