@@ -16,11 +16,11 @@ import (
 // sender, so a faulty replica fills only its own cells.
 //
 // recorder.mu guards everything. While nobody watches, only the event loop takes it. A reader holds
-// it for one flat copy, and the outbox takes it for flowPatience after a read.
+// it for one copy, and the outbox takes it for flowPatience after a read.
 //
 // The diagram combines the flows of all replicas, so all must keep the same batches under any load.
-// Batches are therefore kept by number, in three rings: multiples of 256, other multiples of 16, and
-// the rest. At 5000 batches a second the multiples of 256 reach back over two seconds.
+// Batches are therefore kept by number, in three rings: multiples of 256, other multiples of 16,
+// and the rest. At 5000 batches a second the multiples of 256 reach back over three seconds.
 
 const (
 	flowRings = 3
@@ -93,7 +93,7 @@ type recorder struct {
 	mu       sync.Mutex
 	readAt   time.Time
 	batches  [flowRings * flowsKept]flowRecord
-	evicted  flowRecord // the newest named batch that has left its ring, so unnamed ones cannot displace all
+	evicted  flowRecord // the newest named batch that has left its ring: housekeeping cannot displace it
 	arrivals [arrivalsKept]arrival
 	arrived  uint // the next index in arrivals, before the modulo
 	views    viewRecorder
@@ -122,7 +122,7 @@ func (f *recorder) place(seq wire.Seq) *flowRecord {
 	return &f.batches[ring*flowsKept+int(seq>>(4*ring)%flowsKept)]
 }
 
-// saw records a message that this replica has received, or has sent to all others.
+// saw records a message that this replica has received, or has sent.
 func (f *recorder) saw(m wire.Message, from wire.Principal, core func() *pbft.Info) {
 	if from.Role != wire.RoleReplica {
 		f.sawFromClient(m)
@@ -139,7 +139,9 @@ func (f *recorder) saw(m wire.Message, from wire.Principal, core func() *pbft.In
 	case *wire.Blame:
 		f.sawAnnouncement(stepBlame, sender, m.View+1)
 	case *wire.ViewChange:
-		f.sawAnnouncement(stepViewChange, sender, m.View)
+		if m.Replica == sender { // others pass it on
+			f.sawAnnouncement(stepViewChange, sender, m.View)
+		}
 	case *wire.NewView:
 		f.sawAnnouncement(stepNewView, sender, m.View)
 	}

@@ -38,7 +38,7 @@ func (b *backup) order(r *wire.Request) {
 	}
 	b.flows.executed(&pbft.Execute{Seq: seq, Requests: []*wire.Request{r}})
 	b.info.Executed = seq
-	b.Replied(&wire.Reply{Seq: seq, Client: r.Client, Number: r.Number})
+	b.flows.replied(&wire.Reply{Seq: seq, Client: r.Client, Number: r.Number})
 	for id := range wire.ReplicaID(4) {
 		b.see(id, &wire.Commit{View: view, Seq: seq})
 	}
@@ -118,6 +118,19 @@ func TestAViewChangeLeavesCommittedBatchesAlone(t *testing.T) {
 	}
 }
 
+// A COMMIT that answers a STATUS would otherwise seem to arrive before it was sent.
+func TestAVoteToOneReplicaCountsAsSent(t *testing.T) {
+	b := newBackup()
+	b.see(0, &wire.PrePrepare{Seq: 1})
+	b.flows.executed(&pbft.Execute{Seq: 1, Requests: []*wire.Request{request("mkdir")}})
+	b.SentToOne(&wire.Commit{Seq: 1})
+	b.SentToOne(&wire.Reply{Seq: 1, Client: 100})
+	steps := b.batch(1).Steps
+	if len(steps) != 3 || steps[1].What != FlowCommit || steps[2].What != FlowReply {
+		t.Errorf("%+v", steps)
+	}
+}
+
 func TestABatchFromTheLogHasNoFlow(t *testing.T) {
 	b := newBackup()
 	b.see(1, &wire.Prepare{Seq: 1})
@@ -148,13 +161,14 @@ func TestAFaultyReplicaNeitherDisplacesNorBlocksFlows(t *testing.T) {
 func TestTheLastViewChangeIsKept(t *testing.T) {
 	b := newBackup()
 	b.see(2, &wire.Blame{View: 1})
-	b.see(1, &wire.ViewChange{View: 2})
-	b.see(2, &wire.ViewChange{View: 2})
-	b.see(3, &wire.ViewChange{View: 1 << 60})
+	b.see(1, &wire.ViewChange{View: 2, Replica: 1})
+	b.see(2, &wire.ViewChange{View: 2, Replica: 2})
+	b.see(3, &wire.ViewChange{View: 1 << 60, Replica: 3})
+	b.see(3, &wire.ViewChange{View: 2, Replica: 2}) // passed on
 	b.see(2, &wire.NewView{View: 2})
 	b.Traced(pbft.Trace{Event: pbft.TraceNewView, View: 2})
-	b.see(0, &wire.ViewChange{View: 2}) // late
-	b.see(2, &wire.ViewChange{View: 3}) // that view has not begun
+	b.see(0, &wire.ViewChange{View: 2, Replica: 0}) // late
+	b.see(2, &wire.ViewChange{View: 3, Replica: 2}) // that view has not begun
 
 	var got []string
 	for _, flow := range b.Flows().ViewChanges {

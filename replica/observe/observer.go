@@ -58,8 +58,14 @@ func (o *Observer) Sent(m auth.Verified) {
 	o.proposed(m)
 }
 
-// Replied records a reply.
-func (o *Observer) Replied(r *wire.Reply) { o.flows.replied(r) }
+// SentToOne records a reply, or a message to one replica, which may precede its broadcast.
+func (o *Observer) SentToOne(m wire.Message) {
+	if r, replies := m.(*wire.Reply); replies {
+		o.flows.replied(r)
+		return
+	}
+	o.flows.saw(m, o.config.Self.Principal(), o.config.Core)
+}
 
 // Executed records the execution of a batch.
 func (o *Observer) Executed(e *pbft.Execute) {

@@ -46,10 +46,6 @@ type diagramSource struct {
 	last  Diagram
 }
 
-func newDiagramSource(cfg Config, client *http.Client) *diagramSource {
-	return &diagramSource{cfg: cfg, client: client}
-}
-
 func (s *diagramSource) diagram(ctx context.Context) (Diagram, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

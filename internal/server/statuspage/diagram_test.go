@@ -118,11 +118,15 @@ func TestWhichRequestIsShown(t *testing.T) {
 		}
 		return g
 	}
+	sample := newGroup().order(0, 1, 500*ms).order(0, 2, 400*ms)
+	first := &sample[2].Batches[0]
+	first.Steps = append(first.Steps, observe.FlowStep{What: observe.FlowRequest, From: 2, AtUs: first.AtUs})
 	for name, c := range map[string]struct {
 		before, now group
 		seq         uint64
 	}{
 		"the newest":               {now: newGroup().order(0, 1, 500*ms).order(0, 2, 400*ms), seq: 2},
+		"not one that went to all": {now: sample, seq: 2},
 		"not one under way":        {now: newGroup().order(0, 1, 500*ms).order(0, 2, ms), seq: 1},
 		"under load, a whole one":  {now: withoutLast(newGroup().order(0, 16, 500*ms).order(0, 17, 400*ms), 2, 3), seq: 16},
 		"one withheld by a liar":   {now: withoutLast(newGroup().order(0, 1, 1500*ms).order(0, 2, 1400*ms), 3), seq: 2},

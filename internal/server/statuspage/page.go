@@ -54,7 +54,7 @@ func Handler(cfg Config) http.Handler {
 	handleStatic(mux)
 	picture := func(ctx context.Context) (Picture, error) { return g.picture(ctx), nil }
 	mux.Handle("GET /api/cluster", serveJSON(cfg, picture, nameFilter.picture))
-	diagrams := newDiagramSource(cfg, g.client)
+	diagrams := &diagramSource{cfg: cfg, client: g.client}
 	mux.Handle("GET /api/diagram", serveJSON(cfg, diagrams.diagram, hasNoNames))
 	return Guard(cfg, mux)
 }

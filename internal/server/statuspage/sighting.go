@@ -68,6 +68,9 @@ func (s *sighting) add(id int, flow *observe.Flow, nowUs int64) {
 	}
 	s.lanes[id] = l
 	s.completeness += 1 + len(l.steps)
+	if _, ok := l.steps[stepKey{observe.FlowRequest, id}]; ok && id != s.primary() {
+		s.completeness-- // or the rare requests that go to all replicas would be preferred
+	}
 
 	ageUs := min(max(nowUs, 0), clockMax) - flow.AtUs
 	if ageUs < 0 { // the clock was set back
