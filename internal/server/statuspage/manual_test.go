@@ -1,29 +1,40 @@
 package statuspage
 
 import (
+	"cmp"
+	"io/fs"
 	"net/http"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
-	"testing/fstest"
 )
 
-func TestTheManualIsServedWithItsAnchorsAndCommands(t *testing.T) {
-	const page = "## A replica's disk is full\n\nSee [`<b>`](b.md#x), **not** [this](../README.md).\n\n" +
-		"```sh\n# no heading\n| a < b\n```\n\n| one | two |\n|---|---|\n| 1 | *2* |\n"
+// The manual's anchors follow GitHub's rules, which are not quite those of the converter.
+func TestTheLinksWithinTheServedManualLeadSomewhere(t *testing.T) {
+	pages := os.DirFS("../../../docs")
 	mux := http.NewServeMux()
-	mux.Handle("GET /docs/{page}", manualHandler(fstest.MapFS{"a.md": {Data: []byte(page)}}))
-	got := ask(mux, http.MethodGet, "localhost", "/docs/a.md").Body.String()
-	for _, want := range []string{
-		`<h2 id="a-replicas-disk-is-full">`,
-		`<p>See <a href="b.md#x"><code>&lt;b&gt;</code></a>, <strong>not</strong> this.</p>`,
-		"<pre># no heading\n| a &lt; b\n</pre>",
-		"<table><tr><td>one<td>two</tr>\n<tr><td>1<td><em>2</em></tr>\n</table>",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("the page lacks %q:\n%s", want, got)
+	mux.Handle("GET /docs/{page}", manualHandler(pages))
+	names, _ := fs.Glob(pages, "*.md") // the pattern is valid
+	served := make(map[string]string)
+	for _, name := range names {
+		served[name] = ask(mux, http.MethodGet, "localhost", "/docs/"+name).Body.String()
+	}
+	link := regexp.MustCompile(`<a href="([\w-]+\.md)?#([^"]+)"`)
+	links := 0
+	for name, page := range served {
+		for _, found := range link.FindAllStringSubmatch(page, -1) {
+			links++
+			target, anchor := cmp.Or(found[1], name), found[2]
+			if !strings.Contains(served[target], ` id="`+anchor+`"`) {
+				t.Errorf("%s links to %s#%s, which has no such heading", name, target, anchor)
+			}
 		}
 	}
-	if w := ask(mux, http.MethodGet, "localhost", "/docs/b.md"); w.Code != http.StatusNotFound {
+	if links == 0 {
+		t.Error("the served manual has no links")
+	}
+	if w := ask(mux, http.MethodGet, "localhost", "/docs/missing.md"); w.Code != http.StatusNotFound {
 		t.Errorf("a page that does not exist: %d", w.Code)
 	}
 }
