@@ -221,9 +221,15 @@ func (f *recorder) executed(e *pbft.Execute) {
 
 // firstArrival returns when a request came from its client, or 0. f.mu must be held.
 func (f *recorder) firstArrival(request requestID) (atUs int64) {
-	for i := range f.arrivals {
-		a := &f.arrivals[i]
-		if a.request == request && (atUs == 0 || a.atUs < atUs) {
+	for back := range min(f.arrived, arrivalsKept) {
+		a := &f.arrivals[(f.arrived-1-back)%arrivalsKept]
+		if a.request.slot != request.slot || a.request.client != request.client {
+			continue
+		}
+		if a.request.number < request.number { // the slot's previous request came before every copy
+			break
+		}
+		if a.request.number == request.number {
 			atUs = a.atUs
 		}
 	}
