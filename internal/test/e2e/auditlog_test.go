@@ -91,7 +91,7 @@ func TestTheBadNight(t *testing.T) {
 	rowOf(t, c.bfsd("audit log /home/ann/budget --since 1h"), `lab \S+ 1003 removed /home/old/budget`)
 	says(t, c.bfsd("audit log /home/ann/budget --user 1003 --until 1h"), "no such change")
 	says(t, c.bfsd("audit log --front-end lapptop"), "it has records of desk, laptop, lab")
-	says(t, c.bfsd("audit log /home/anne/budget"), "the cluster has no", `"anne"`)
+	says(t, c.bfsd("audit log /home/anne/budget"), "the cluster has no anne ")
 	says(t, c.bfsd("audit log --front-end (commands) --since yesterday"), "snapshot create noon")
 	says(t, c.bfsd("audit policy"), "it has lost no record")
 	c.bfsd("gateway add curious")
