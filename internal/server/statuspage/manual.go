@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"io/fs"
@@ -10,6 +11,8 @@ import (
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
 )
+
+const manualPattern = "GET /docs/{page...}"
 
 const manualHead = `<!DOCTYPE html>
 <html lang="en">
@@ -22,10 +25,11 @@ const manualHead = `<!DOCTYPE html>
 `
 
 // manualHandler serves the pages of the manual, so that the references in findings can be links.
+// Without a page, it serves the index.
 func manualHandler(pages fs.FS) http.Handler {
 	converter := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		name := r.PathValue("page")
+		name := cmp.Or(r.PathValue("page"), "README.md")
 		markdown, err := fs.ReadFile(pages, name)
 		if err != nil {
 			http.Error(w, "The program contains only the manual's text. Its source tree and packages have the other files.", http.StatusNotFound)

@@ -14,7 +14,7 @@ import (
 func TestTheLinksWithinTheServedManualLeadSomewhere(t *testing.T) {
 	pages := os.DirFS("../../../docs")
 	mux := http.NewServeMux()
-	mux.Handle("GET /docs/{page}", manualHandler(pages))
+	mux.Handle(manualPattern, manualHandler(pages))
 	names, _ := fs.Glob(pages, "*.md") // the pattern is valid
 	served := make(map[string]string)
 	for _, name := range names {
@@ -33,6 +33,9 @@ func TestTheLinksWithinTheServedManualLeadSomewhere(t *testing.T) {
 	}
 	if links == 0 {
 		t.Error("the served manual has no links")
+	}
+	if w := ask(mux, http.MethodGet, "localhost", "/docs/"); w.Body.String() != served["README.md"] {
+		t.Errorf("/docs/ is not the manual's index: %d", w.Code)
 	}
 	if w := ask(mux, http.MethodGet, "localhost", "/docs/missing.md"); w.Code != http.StatusNotFound {
 		t.Errorf("a page that does not exist: %d", w.Code)

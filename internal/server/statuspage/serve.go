@@ -20,7 +20,7 @@ import (
 func Serve(ctx context.Context, l net.Listener, mux *http.ServeMux, page Config, metrics *prometheus.Registry) error {
 	mux.Handle("/", Handler(page))
 	if page.Manual != nil {
-		mux.Handle("GET /docs/{page}", manualHandler(page.Manual))
+		mux.Handle(manualPattern, manualHandler(page.Manual))
 	}
 	return ServeMetrics(ctx, l, mux, page, metrics)
 }
