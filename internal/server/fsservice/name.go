@@ -14,7 +14,10 @@ var operationNames = func() (names [fsop.KindEnd]string) {
 			names[kind] = strings.ToLower(kind.String())
 		}
 	}
-	for _, kind := range []fsop.Kind{fsop.KindUpkeep, fsop.KindVoteRoom, fsop.KindVoteSettings} {
+	housekeeping := []fsop.Kind{
+		fsop.KindUpkeep, fsop.KindVoteRoom, fsop.KindVoteSettings, fsop.KindUncover, fsop.KindPauseCovers,
+	}
+	for _, kind := range housekeeping {
 		names[kind] = ""
 	}
 	return names

@@ -19,6 +19,8 @@ func TestOperationsAreNamedByKind(t *testing.T) {
 		{encode(&fsop.GetAttr{}), ""},
 		{encode(&fsop.LockRenew{}), ""},
 		{encode(&fsop.Upkeep{}), ""},
+		{encode(&fsop.Uncover{}), ""},
+		{encode(&fsop.PauseCovers{}), ""},
 		{wire.LastNumberQuestion(), ""},
 		{[]byte{0x92, 0x95, 0xcc, 0xff}, ""},
 		{nil, ""},
