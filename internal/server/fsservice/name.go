@@ -14,6 +14,7 @@ var operationNames = func() (names [fsop.KindEnd]string) {
 			names[kind] = strings.ToLower(kind.String())
 		}
 	}
+	names[fsop.KindSetSnapshots] = "snapshot" // as the command is called
 	housekeeping := []fsop.Kind{
 		fsop.KindUpkeep, fsop.KindVoteRoom, fsop.KindVoteSettings, fsop.KindUncover, fsop.KindPauseCovers,
 	}

@@ -16,6 +16,7 @@ func TestOperationsAreNamedByKind(t *testing.T) {
 	}{
 		{encode(&fsop.Mkdir{Name: "secret"}), "mkdir"},
 		{encode(&fsop.Write{Data: []byte("secret")}), "write"},
+		{encode(&fsop.SetSnapshots{}), "snapshot"},
 		{encode(&fsop.GetAttr{}), ""},
 		{encode(&fsop.LockRenew{}), ""},
 		{encode(&fsop.Upkeep{}), ""},
