@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"html"
@@ -8,8 +9,11 @@ import (
 	"net/http"
 
 	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
 )
 
 const manualPattern = "GET /docs/{page...}"
@@ -27,12 +31,15 @@ const manualHead = `<!DOCTYPE html>
 // manualHandler serves the pages of the manual, so that the references in findings can be links.
 // Without a page, it serves the index.
 func manualHandler(pages fs.FS) http.Handler {
-	converter := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+	converter := goldmark.New(
+		goldmark.WithExtensions(extension.Table),
+		goldmark.WithParserOptions(parser.WithAutoHeadingID(), parser.WithASTTransformers(util.Prioritized(textOnly{}, 0))),
+	)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name := cmp.Or(r.PathValue("page"), "README.md")
 		markdown, err := fs.ReadFile(pages, name)
 		if err != nil {
-			http.Error(w, "The program contains only the manual's text. Its source tree and packages have the other files.", http.StatusNotFound)
+			http.NotFound(w, r)
 			return
 		}
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -40,4 +47,32 @@ func manualHandler(pages fs.FS) http.Handler {
 		_, _ = fmt.Fprintf(w, manualHead, html.EscapeString(name))
 		_ = converter.Convert(markdown, w)
 	})
+}
+
+// textOnly replaces pictures, and links to files that the program does not contain, by their text.
+type textOnly struct{}
+
+// Transform implements parser.ASTTransformer.
+func (textOnly) Transform(page *ast.Document, _ text.Reader, _ parser.Context) { unwrapMissing(page) }
+
+func unwrapMissing(parent ast.Node) {
+	for node := parent.FirstChild(); node != nil; {
+		next := node.NextSibling()
+		unwrapMissing(node)
+		if isMissing(node) {
+			for node.HasChildren() {
+				parent.InsertBefore(parent, node, node.FirstChild())
+			}
+			parent.RemoveChild(parent, node)
+		}
+		node = next
+	}
+}
+
+func isMissing(node ast.Node) bool {
+	link, isLink := node.(*ast.Link)
+	if !isLink {
+		return node.Kind() == ast.KindImage
+	}
+	return bytes.HasPrefix(link.Destination, []byte("../")) || bytes.HasSuffix(link.Destination, []byte(".png"))
 }

@@ -20,16 +20,21 @@ func TestTheLinksWithinTheServedManualLeadSomewhere(t *testing.T) {
 	for _, name := range names {
 		served[name] = ask(mux, http.MethodGet, "localhost", "/docs/"+name).Body.String()
 	}
-	link := regexp.MustCompile(`<a href="([\w-]+\.md)?#([^"]+)"`)
+	link := regexp.MustCompile(`(?:<a href|<img src)="([^"#:]*)(?:#([^"]+))?"`)
 	links := 0
 	for name, page := range served {
 		for _, found := range link.FindAllStringSubmatch(page, -1) {
 			links++
 			target, anchor := cmp.Or(found[1], name), found[2]
-			if !strings.Contains(served[target], ` id="`+anchor+`"`) {
+			if served[target] == "" {
+				t.Errorf("%s links to %s, which is not served", name, target)
+			} else if anchor != "" && !strings.Contains(served[target], ` id="`+anchor+`"`) {
 				t.Errorf("%s links to %s#%s, which has no such heading", name, target, anchor)
 			}
 		}
+	}
+	if !strings.Contains(served["paper.md"], "relay is the <code>Gateway</code>,") {
+		t.Error("a link into the source tree has lost its text")
 	}
 	if links == 0 {
 		t.Error("the served manual has no links")
