@@ -189,7 +189,7 @@ func TestTheDiagramMakesNoMarkupOfText(t *testing.T) {
 	}
 }
 
-// Whatever one replica answers, the diagram shows the others' request, with their messages intact.
+// The diagram shows the others' request with their messages intact, whatever one replica answers.
 func FuzzDiagram(f *testing.F) {
 	honest, err := json.Marshal(newGroup().order(0, 16, time.Minute)[3])
 	kit.Must(f, err)
