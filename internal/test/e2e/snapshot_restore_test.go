@@ -111,16 +111,18 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	primary := int(u.Status(u.dir).Replicas[0].Primary)
 	u.running[primary].Kill()
 	command.Kill()
-	says(t, u.bfsd("snapshot list"), "bfsd snapshot restore evening /home is running")
 	u.startReplica(primary)
-	out := u.bfsd("snapshot restore evening /home")
+	listed := func() string { return u.bfsd("snapshot list") }
+	harness.Await(t, "the replicas to finish the restore", func() bool {
+		return !strings.Contains(listed(), "bfsd snapshot restore evening /home is running")
+	}, listed)
 	stop()
-	t.Logf("the restore takes %v:\n%s", time.Since(began), out)
+	t.Logf("the restore takes %v", time.Since(began))
 	if d := cmp.Diff(before, everything()); d != "" {
 		t.Errorf("(-evening +restored):\n%.3000s", d)
 	}
 	says(t, u.bfsd("snapshot diff evening"), "changed     /other\n")
-	undo := undoName.FindString(out)
+	undo := undoName.FindString(command.Output.String())
 	says(t, u.bfsd("status"), "bfsd snapshot delete "+undo)
 	t.Log(u.bfsd("snapshot delete --dry-run "+undo), u.bfsd("snapshot delete "+undo))
 	if f := u.AwaitEqualRoots(u.dir).Files(); f.SnapshotBytes > uint64(files)*420 {
