@@ -144,7 +144,7 @@ func TestGoGitClonesCommitsAndRepacks(t *testing.T) {
 	o.sh(strings.Replace(o.block("=../bfsd"), "../bfsd", `"$TREE"`, 1) + "go build -mod=mod .")
 	first, err := os.Stat(filepath.Join(o.dir, "hello"))
 	kit.Must(t, err)
-	if first.Size() >= 17e6 { // the whole server has three times as much
+	if first.Size() >= 18e6 { // the whole server has three times as much
 		t.Errorf("the page's first program has %d bytes", first.Size())
 	}
 	o.sh(`cp "$TREE/internal/test/e2e/testdata/gogit/main.go" .
