@@ -49,7 +49,8 @@ func TestAGatewayWith128MiBReadsTenTimesItsCache(t *testing.T) {
 	}
 
 	scanInParts(t, user, large.Object, size)
-	records := metric("bytes") - metric("page_bytes")
+	scanned := scrape.Parse(t, c.metricsAt(status)) // once, because pages that were read ahead still arrive
+	records := int(scanned.Value("bfsd_cache_bytes") - scanned.Value("bfsd_cache_page_bytes"))
 	readRandomPages(t, user, large.Object, size, limit/4/fsop.PageSize)
 
 	pid, pages := c.gateway.Cmd.Process.Pid, metric("page_bytes")
