@@ -111,11 +111,11 @@ func TestTheMorningAfterRansomware(t *testing.T) {
 	primary := int(u.Status(u.dir).Replicas[0].Primary)
 	u.running[primary].Kill()
 	command.Kill()
-	u.startReplica(primary)
+	const running = "bfsd snapshot restore evening /home is running"
 	listed := func() string { return u.bfsd("snapshot list") }
-	harness.Await(t, "the replicas to finish the restore", func() bool {
-		return !strings.Contains(listed(), "bfsd snapshot restore evening /home is running")
-	}, listed)
+	says(t, listed(), running)
+	u.startReplica(primary)
+	harness.Await(t, "the replicas to finish the restore", func() bool { return !strings.Contains(listed(), running) }, listed)
 	stop()
 	t.Logf("the restore takes %v", time.Since(began))
 	if d := cmp.Diff(before, everything()); d != "" {

@@ -63,12 +63,12 @@ func TestALargeWritePassesThrough(t *testing.T) {
 		each, growth := (after[name].allocated-before[name].allocated)/float64(second*mib), after[name].resident/before[name].resident
 		t.Logf("%s allocates %.3f bytes for each, and takes %.0f MiB after %.0f", name, each, after[name].resident/mib, before[name].resident/mib)
 		// A copy of each byte would cost 1. A replica needs 0.13, and two copies of each request that a lagging one fetches from it.
-		if each > 0.3 || growth > 1.25 {
+		if each > 0.3 || name == "the gateway" && each > 0.2 || growth > 1.25 {
 			wasteful = append(wasteful, name)
 		}
 	}
 	// On a busy machine the quorum may leave one replica behind, which then fetches requests or a state.
 	if len(wasteful) > 1 || slices.Contains(wasteful, "the gateway") {
-		t.Errorf("%v allocate over 0.3 bytes for each, or grow by over a quarter", wasteful)
+		t.Errorf("%v allocate over 0.3 bytes for each (the gateway: 0.2), or grow by over a quarter", wasteful)
 	}
 }
