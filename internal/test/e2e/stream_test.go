@@ -63,7 +63,11 @@ func TestALargeWritePassesThrough(t *testing.T) {
 		each, growth := (after[name].allocated-before[name].allocated)/float64(second*mib), after[name].resident/before[name].resident
 		t.Logf("%s allocates %.3f bytes for each, and takes %.0f MiB after %.0f", name, each, after[name].resident/mib, before[name].resident/mib)
 		// A copy of each byte would cost 1. A replica needs 0.13, and two copies of each request that a lagging one fetches from it.
-		if each > 0.3 || name == "the gateway" && each > 0.2 || growth > 1.25 {
+		limit := 0.3
+		if name == "the gateway" {
+			limit = 0.2
+		}
+		if each > limit || growth > 1.25 {
 			wasteful = append(wasteful, name)
 		}
 	}
