@@ -132,13 +132,15 @@ var (
 	gatewayCode = regexp.MustCompile(`^bfsd/(nfs|internal/client|replica/client)`)
 	replicaCode = regexp.MustCompile(`^bfsd/replica(\.|/internal/outbox)`)
 	testCode    = regexp.MustCompile(`^bfsd/(internal/(test|server_test)|nfs/rpc\.\(\*Client\))`)
+	// pollingCode runs by the clock, so its cost would fall on whichever calls are counted at that time.
+	pollingCode = regexp.MustCompile(`^bfsd/internal/client/fsclient\.AwaitRival`)
 )
 
 // placeIn returns a stack's innermost line of this module, if the stack passes through some code.
 func placeIn(code *regexp.Regexp, stack []uintptr) (place string, ok bool) {
 	frames := runtime.CallersFrames(stack)
 	for f, _ := frames.Next(); f.PC != 0; f, _ = frames.Next() {
-		if testCode.MatchString(f.Function) {
+		if testCode.MatchString(f.Function) || pollingCode.MatchString(f.Function) {
 			return "", false
 		}
 		if place == "" && strings.HasPrefix(f.Function, "bfsd/") {
