@@ -138,7 +138,8 @@ $(PARTS): export RAPID_SEED = $(SEED)
 # For the targets that are no parts, such as quick.
 export RAPID_SEED ?= 1
 
-TIMEOUT = 90m
+# On two slow cores that it shares with two other parts, long/deploy takes 90 minutes.
+TIMEOUT = 150m
 $(hours) $(others): TIMEOUT = 12h
 
 $(first): build mount-deps
