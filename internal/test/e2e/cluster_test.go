@@ -96,8 +96,13 @@ func (c *cluster) start(flags ...string) *cluster {
 	c.await("links between all replicas", func(all []harness.Replica) bool {
 		return !slices.ContainsFunc(all, func(r harness.Replica) bool { return r.Peers != len(all)-1 })
 	})
-	c.wait()
-	isOpen := fsop.FeatureLevel(c.file().FeatureLevel) < fsop.LevelClosed // an earlier release has made it
+	level := fsop.FeatureLevel(c.file().FeatureLevel)
+	if level < fsop.LevelOldest { // today's wait refuses a release that is too old for a rolling upgrade
+		kit.Output(c.T, c.Program(c.T.Context(), c.program, "wait", "--config", c.config()))
+	} else {
+		c.wait()
+	}
+	isOpen := level < fsop.LevelClosed // an earlier release has made it
 	if !isOpen && !netip.MustParseAddrPort(c.nfs).Addr().IsLoopback() {
 		c.Admit(c.dir, c.gateways()...)
 	}
