@@ -37,6 +37,11 @@ if [ "$VERSION" = 4 ]; then
 		kill -0 $! || { cat /run/nfsdcld.log; exit 1; }
 		sleep 0.05
 	done
+	# The server notes a client's last call in whole seconds since the boot, and takes 0 for "expired".
+	# A client that came in the first second would try again until the guest had no memory left.
+	while grep -q '^0\.' /proc/uptime; do
+		sleep 0.05
+	done
 	rpc.mountd --port "$MOUNT_PORT"
 	rpc.nfsd --nfs-version 4 8
 	grep -q Y /proc/fs/nfsd/v4_end_grace || echo Y >/proc/fs/nfsd/v4_end_grace
