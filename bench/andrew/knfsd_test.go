@@ -24,15 +24,16 @@ func TestANewKnfsdGrantsDelegations(t *testing.T) {
 	kit.Must(t, err)
 	defer func() { kit.Must(t, detach()) }()
 
+	// The server grants none for some milliseconds after a writer's CLOSE. Dozens of reads can fit into those.
 	const script = `echo words >"$DIR/file"
-		for i in $(seq 20); do read -r line <"$DIR/file"; done
+		for i in $(seq 2000); do read -r line <"$DIR/file"; done
 		awk '$1 == "device" {ours = $5 == dir} ours && $1 ~ /^OPEN(_NOATTR)?:/ {n += $2} END {print n+0}' dir="$DIR" /proc/self/mountstats`
 	mount := s.(*kernelSession)
 	out, err := shell(t.Context(), mount.guest, script, "DIR="+mount.dir)
 	kit.Must(t, err)
 	opens, err := strconv.Atoi(out)
 	kit.Must(t, err)
-	if opens < 1 || opens > 2 {
-		t.Errorf("%d calls of OPEN to write a file and read it 20 times, want 1 or 2", opens)
+	if opens < 1 || opens > 500 {
+		t.Errorf("%d calls of OPEN to write a file and read it 2000 times, want 1 to 500", opens)
 	}
 }
