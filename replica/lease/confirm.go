@@ -21,9 +21,17 @@ func (h *Holder) from(first uint64) (replicas uint64) {
 // Granted reports whether 2f+1 replicas have given a lease with at least a number.
 func (h *Holder) Granted(first uint64) bool { return bits.OnesCount64(h.from(first)) > 2*h.f }
 
-// Confirmed reports whether an object is Fresh by leases with at least a number.
-func (h *Holder) Confirmed(o Object, first uint64, now int64) bool {
-	return bits.OnesCount64(h.counting(h.known[o], now)&h.from(first)) > 2*h.f
+// Confirm reports whether a Fresh object is so by the Granted leases with at least a number. If not, one of
+// the quickest replicas does not watch it, and most later reads would fail here, too. So its watches are
+// given up, and it is learned again after a pause.
+func (h *Holder) Confirm(o Object, first uint64, now int64) bool {
+	e := h.known[o]
+	if bits.OnesCount64(h.counting(e, now)&h.from(first)) > 2*h.f {
+		return true
+	}
+	e.watch = nil
+	e.pause.begin(now, h.term, e.hit)
+	return false
 }
 
 // Want makes the next question due as soon as the last one is Granted, unless the lease with a number was asked for

@@ -150,6 +150,28 @@ func TestAGuestConfirmsEachCallOnce(t *testing.T) {
 	}
 }
 
+// A restarted replica watches nothing. If it is among the three quickest, their leases confirm nothing in the cache.
+func TestAGuestLearnsAgainWhatTheQuickestReplicasDoNotWatch(t *testing.T) {
+	inAGuest(t, func(g *guest) {
+		g.w.Net.Set(g.w.Replicas[2].Machine, g.machine, func(l *simnet.Line) { l.Delay += roundTrip / 10 })
+		g.w.Replicas[3].Kill()
+		g.w.Replicas[3].Start()
+		readFor := func(d time.Duration) (sent uint64) {
+			before := g.Sent()
+			for began := time.Now(); time.Since(began) < d; {
+				ctx := onecall.Begin(g.w.Context())
+				call[fsop.Result](ctx, g.t, g, &fsop.GetAttr{Object: g.file}) // as a client does when it opens a file
+				g.read(ctx)
+			}
+			return g.Sent() - before
+		}
+		readFor(3 * time.Second)
+		if sent := readFor(lease.Term); sent > 0 {
+			t.Errorf("seconds after the restart, the replicas still got %d reads", sent)
+		}
+	})
+}
+
 // Replicas ignore a question while they wait for the answer to a recall. A read must not wait for the next renewal then.
 func TestARecallDoesNotStallAGuest(t *testing.T) {
 	inAGuest(t, func(g *guest) {
