@@ -16,7 +16,8 @@ func TestSwitchesChangeWhatGatewayAndReplicasExchange(t *testing.T) {
 	tier.Long(t)
 	o := options{
 		Workload: workload.Andrew, Phases: []string{"ScanDir", "ReadAll"}, Targets: []string{targetBFS}, Client: clientLibrary,
-		Switches: []string{"following", "read_only", "following+digest_replies"}, Quick: true, Durability: durabilityMemory, Replicas: 4,
+		Switches: []string{"following", "read_only", "following+digest_replies"}, Durability: durabilityMemory, Replicas: 4,
+		Runs: 1, Scale: 6, // a fast machine ends a smaller run before the gateway has its first lease
 		Out: t.TempDir(), Bfsd: testbin.Bfsd(t), MemoryMiB: 256, Timeout: 5 * time.Minute,
 	}
 	s := summaryOf(t, o, io.Discard)
