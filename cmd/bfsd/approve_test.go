@@ -9,6 +9,7 @@ import (
 
 	"bfsd/internal/admin/operator"
 	"bfsd/internal/base/exit"
+	"bfsd/internal/test/harness"
 	"bfsd/internal/test/kit"
 	"bfsd/internal/test/tier"
 )
@@ -65,6 +66,9 @@ func TestEveryCommandWorksWithApproval(t *testing.T) {
 	}
 
 	approved(t, "snapshot restore first /home --to /copy", "Copy /home of the snapshot first to the new path /copy")
+	// The replicas go on with it, and their records would look like the next proposal's.
+	list := func() string { return cliOK(t, "snapshot", "list") }
+	harness.Await(t, "the end of the restore", func() bool { return !strings.Contains(list(), "is running") }, list)
 	approved(t, "snapshot schedule --every 1h --hourly 7", "every 1h, and keep 7 hourly")
 	approved(t, "snapshot directory .past", ".past")
 	approved(t, "snapshot delete first", "Delete the snapshot first for good")
