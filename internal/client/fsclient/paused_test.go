@@ -155,7 +155,7 @@ func TestAGuestLearnsAgainWhatTheQuickestReplicasDoNotWatch(t *testing.T) {
 	inAGuest(t, func(g *guest) {
 		g.w.Net.Set(g.w.Replicas[2].Machine, g.machine, func(l *simnet.Line) { l.Delay += roundTrip / 10 })
 		g.w.Replicas[3].Kill()
-		g.w.Replicas[3].Start()
+		g.w.Must(g.w.Replicas[3].Start())
 		readFor := func(d time.Duration) (sent uint64) {
 			before := g.Sent()
 			for began := time.Now(); time.Since(began) < d; {
